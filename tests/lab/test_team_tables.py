@@ -51,3 +51,9 @@ def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypat
     seconds = {row["mesh"]: row["last agent, s"] for row in rows}
     assert seconds["slow motion"] < 1.3 * healthy["last agent, s"]
     assert seconds["short fade"] > healthy["last agent, s"]
+
+
+def test_teams_and_the_flat_swarm_commit_the_same_load(tmp_path):
+    rows = measure("payments", tmp_path, "--agents=16", f"--picture={tmp_path}/payments.svg")
+    assert [row["committed, %"] for row in rows] == [100, 100, 100]
+    assert "follow own" in (tmp_path / "payments.svg").read_text(encoding="utf-8")

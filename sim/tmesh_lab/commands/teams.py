@@ -1,4 +1,4 @@
-"""`tmesh measure teams`: frames that teams certify, beside those of a flat swarm."""
+"""`tmesh measure teams`: the frames and ledgers of teams, beside those of a flat swarm."""
 
 import dataclasses
 from pathlib import Path
@@ -15,6 +15,8 @@ _DEFAULTS = {
     "split": ([256], 3),
     "lies": ([1000], 20),
     "moves": ([256], 20),
+    "payments": ([16, 64, 256, 1000], 1),
+    "split-payments": ([256], 1),
 }
 
 
@@ -26,7 +28,8 @@ def teams(
     runs: Annotated[int | None, typer.Option(min=1, help="Runs for each row.")] = None,
     seed: Annotated[int, typer.Option(min=0, help="Seed of the first run.")] = 8000,
     picture: Annotated[
-        Path | None, typer.Option(help="For radio and relay: draw seconds and bytes to this file.")
+        Path | None,
+        typer.Option(help="For radio, relay and payments: draw the table to this file."),
     ] = None,
     json_path: JsonPath = None,
     arithmetic: Annotated[
@@ -38,19 +41,30 @@ def teams(
     The table radio has the cost on one 802.11 channel, and takes about an hour. The table relay
     compares a decision with an ideal schedule, and gives 64 agents weak links or motion. The table
     split cuts the mesh in halves. The table lies attacks the gluing, without a network. The table
-    moves lets agents walk under one cover.
+    moves lets agents walk under one cover. The tables payments and split-payments run ledgers.
     """
     from tmesh.core.config import CONFIGS
     from tmesh.core.devices import open_device
     from tmesh.support import checks
     from tmesh.support.errors import InvalidInput
     from tmesh_lab.commands.fusion import print_tables
-    from tmesh_lab.experiments import relay_meshes, relay_speed, team_lies, team_moves, team_radio
+    from tmesh_lab.experiments import (
+        relay_meshes,
+        relay_speed,
+        team_lies,
+        team_moves,
+        team_payments,
+        team_radio,
+    )
 
     sizes, count = _DEFAULTS[checks.choice("table", table, list(_DEFAULTS))]
-    painters = {"radio": team_radio.draw_costs, "relay": relay_speed.draw_relay}
+    painters = {
+        "radio": team_radio.draw_costs,
+        "relay": relay_speed.draw_relay,
+        "payments": team_payments.draw_payments,
+    }
     if picture is not None and table not in painters:
-        raise InvalidInput("--picture needs the table radio or relay")
+        raise InvalidInput("--picture needs the table radio, relay or payments")
     if arithmetic != 4 and table != "lies":
         raise InvalidInput("--arithmetic needs the table lies")
     check_outputs(json_path, picture)
@@ -60,6 +74,8 @@ def teams(
         "split": team_radio.measure_split,
         "lies": team_lies.measure_lies,
         "moves": team_moves.measure_moves,
+        "payments": team_payments.measure_payments,
+        "split-payments": team_payments.measure_split_payments,
     }[table]
     seeds = range(seed, seed + (runs or count))
     config = dataclasses.replace(CONFIGS[team_radio.CONFIG], arithmetic=arithmetic)

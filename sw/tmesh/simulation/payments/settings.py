@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from tmesh.simulation.swarm.question import Share
+from tmesh.simulation.network.channel import Probability
 from tmesh.support.settings import Settings
 
 Rate = Annotated[float, Field(ge=0, le=10_000, allow_inf_nan=False)]
@@ -21,7 +21,7 @@ class PaymentSettings(Settings):
     request has its verdict, and all blocks and receipts have spread."""
     load: Rate = 1.0
     """Payments a second in each team."""
-    crossing: Share = 0.1
+    crossing: Probability = 0.1
     """Share of the payments that go to a neighbouring team, which is one with common members."""
     coins: Annotated[int, Field(ge=1, le=1000)] = 1
     """Number of coins with which each honest agent starts. A payment is skipped if all coins of its
@@ -29,7 +29,7 @@ class PaymentSettings(Settings):
     leases: Rate = 0.0
     """Requests a second for each team's landing pad. The members' sensors judge whether it is
     free."""
-    sensor_noise: Share = 0.1
+    sensor_noise: Probability = 0.1
     """Standard deviation of a member's belief that the pad is free. The mean is 0.8 for a free pad,
     and 0.2 for an occupied one."""
     double_spends: Annotated[int, Field(ge=0, le=10_000)] = 0
