@@ -27,11 +27,13 @@ SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
 GOSSIP := $(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
 
-run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a hundred agents in teams
+run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a ledger across a split
 	$(TMESH) run transaction --picture build/transaction.svg --json build/transaction.json
-	@$(GOSSIP) > build/gossip.txt
 	@echo
-	$(TMESH) run teams --arithmetic 5 --picture build/run.svg --json build/run.json --certificates build/teams
+	$(TMESH) run ledger --picture build/payments.svg --json build/payments.json
+	@printf '\nTwo runs on frames now write build/gossip.txt and build/teams.txt.\n'
+	@$(GOSSIP) > build/gossip.txt
+	@$(TMESH) run teams --arithmetic 5 --picture build/run.svg --json build/run.json --certificates build/teams > build/teams.txt
 
 gossip: $(VENV)/.run ## five agents that agree on their frames
 	$(GOSSIP)

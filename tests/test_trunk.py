@@ -57,7 +57,10 @@ def test_make_run_glues_the_teams_without_an_older_design(trunk):
     assert "the verdict commit" in done.stdout
     assert "look for a common frame" not in done.stdout
     assert (trunk / "build/gossip.json").exists()
-    assert "1 part of 100 agents" in " ".join(done.stdout.split())
+    assert "1 part of 100 agents" in " ".join(
+        (trunk / "build/teams.txt").read_text("utf-8").split()
+    )
+    assert "merged its blocks to the same digest" in " ".join(done.stdout.split())
     assert "older" not in done.stderr
 
 
