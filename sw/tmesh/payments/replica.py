@@ -13,8 +13,8 @@ from tmesh.payments.state import BrokenBlock, TeamState, TransferResult, read_bl
 from tmesh.payments.store import TeamStore
 from tmesh.payments.validity import ValidTransfer, group_rivals
 
-#: The window stops doubling at about a million times Δ.
-_MAX_DOUBLINGS = 20
+#: The window stops doubling at about a thousand times Δ.
+_MAX_DOUBLINGS = 10
 
 
 class Replica:

@@ -23,7 +23,8 @@ class Mandate:
         """Return the seconds of a slot's window, or None if the swarm's rule applies.
 
         In a slot with its own window, the agent never abstains, and the window starts only after
-        the agent has signed its opening. Nobody can then end the slot by opening it early.
+        the agent has signed its opening. Nobody can then end the slot by opening it early. If the
+        window exceeds Δ, absent members are awaited too.
         """
         return None
 

@@ -173,9 +173,13 @@ class Section:
         After a split has healed, agents would otherwise close with different sections.
         """
         scope, rules = self._scope, self._scope.agent.rules
-        window = scope.agent.mandate.find_own_window(scope.slot) or rules.window
+        own_window = scope.agent.mandate.find_own_window(scope.slot)
+        window = own_window or rules.window
         self.window_started = True
-        self._skipped = scope.agent.absent
+        # A longer window is meant for the absent members. If slots ended without waiting for them,
+        # a liar could make it grow for free, and then stall a slot by withholding its opening.
+        is_lengthened = own_window is not None and own_window > rules.delta
+        self._skipped = 0 if is_lengthened else scope.agent.absent
         if self._skipped:
             scope.call_later(rules.beat, self._end_first_beat)
         scope.call_later(window, self._end_window)
