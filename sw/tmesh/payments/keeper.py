@@ -283,7 +283,7 @@ class Keeper(Mandate):
             raise InvalidInput("receipt: it is between other teams")
         receipt.verify(self.roster)
         if self._add_receipt(log, receipt):
-            self.store.drop_coins(receipt.transfer.inputs)  # its team's blocks may never come
+            self.store.drop_coins(log.source, receipt.transfer.inputs)  # its blocks may never come
             self._notices.append(ReceiptArrived(receipt))
 
     def _add_receipt(self, log: LogId, receipt: Receipt) -> bool:

@@ -49,7 +49,7 @@ class Cause(enum.StrEnum):
 _MEANINGS = {
     Cause.MALFORMED: "the transfer or its proofs break the format",
     Cause.WRONG_TEAM: "another team keeps the transfer or one of its inputs",
-    Cause.UNKNOWN_TEAM: "an output names a team without a ledger",
+    Cause.UNKNOWN_TEAM: "an output names a team that cannot keep it",
     Cause.ALREADY_COMMITTED: "the transfer has committed before",
     Cause.EXPIRED: "the ledger has passed the transfer's expiry",
     Cause.REPEATED_INPUT: "the transfer names an input twice",

@@ -94,8 +94,8 @@ class LedgerStore(LogStore, Protocol):
     def add_coins(self, coins: Iterable[Coin]) -> None:
         """Put outputs into the wallet."""
 
-    def drop_coins(self, output_ids: Iterable[bytes]) -> None:
-        """Take any of these outputs out of the wallet."""
+    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> None:
+        """Take these outputs out of the wallet, if `team` keeps them."""
 
     def list_own_coins(self, issuer: bytes, asset: str) -> Iterator[Coin]:
         """Yield the member's own coins of one asset, the largest first."""

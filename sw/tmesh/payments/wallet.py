@@ -117,13 +117,15 @@ class Wallet:
     def _build_output(self, order: PaymentOrder, source: str) -> Output:
         """Address the payee's output to its team that is nearest to `source`."""
         roster, target = self._keeper.roster, order.team
+        teams = roster.list_teams(order.payee)
         if target is None:
-            teams = roster.list_teams(order.payee)
             target = min(
                 teams, key=lambda team: len(roster.find_route(source, team)), default=source
             )
         elif target not in roster.teams:
             raise Refused(Cause.UNKNOWN_TEAM, f"it is {target!r}")
+        elif teams and target not in teams:
+            raise Refused(Cause.UNKNOWN_TEAM, f"the payee's node keeps no ledger of {target!r}")
         return Output(order.issuer, order.asset, order.amount, order.payee, target)
 
     def _build_payment(

@@ -154,17 +154,22 @@ class Ledger:
         entry = self._sign(transfer) if isinstance(transfer, Transfer) else transfer
         if not isinstance(entry, SignedTransfer):
             raise InvalidInput("transfer must be a Transfer, or the result of its method `sign`")
+        octets("proofs", entry.proofs)
         try:
             decoded = Transfer.decode(entry.body)
         except InvalidInput as error:
             raise Refused(Cause.MALFORMED, str(error)) from None
-        async with self._limit_wait(timeout, None, decoded.team):
-            outcome = await self._service.await_verdict(entry, decoded.team)
+        detail = ""
+        try:
+            async with self._limit_wait(timeout, None, decoded.team):
+                outcome = await self._service.await_verdict(entry, decoded.team)
+        except Refused as refusal:  # an earlier call may have listed it
+            outcome, detail = refusal.cause, refusal.detail
         if isinstance(outcome, Receipt):
             return outcome
         replica = self._keeper.replicas.get(decoded.team)
         has_failed = replica is not None and replica.state.has_failed(decoded)
-        raise Refused(outcome, may_commit=not has_failed and not outcome.is_permanent)
+        raise Refused(outcome, detail, may_commit=not has_failed and not outcome.is_permanent)
 
     def receipt(self, transfer_id: bytes) -> Receipt | None:
         """Return the receipt of a transfer that the node knows to have committed, or else None."""
@@ -196,6 +201,8 @@ class Ledger:
         try:
             async with asyncio.timeout(seconds):
                 yield
+        except MayStillCommit:
+            raise
         except TimeoutError:
             cause = self._explain_wait(next(iter(self._keeper.teams), "") if team is None else team)
             raise MayStillCommit(f"no verdict after {seconds:g} s, as {cause}", call_id) from None

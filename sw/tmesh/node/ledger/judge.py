@@ -48,7 +48,8 @@ class JudgeRunner:
         try:
             async with asyncio.timeout(self._patience):
                 answers = await self._call_each(transfers, beliefs, problems)
-                await asyncio.gather(*answers)
+                outcomes = await asyncio.gather(*answers, return_exceptions=True)
+                problems += [repr(outcome) for outcome in outcomes if outcome is not None]
         except TimeoutError:
             problems.append(f"it took over {self._patience:g} s")
         stated = [beliefs.get(place) for place in range(len(transfers))]
@@ -65,10 +66,7 @@ class JudgeRunner:
         is_wanted = True
 
         async def await_answer(place: int) -> None:
-            try:
-                beliefs[place] = _read_belief(await pending[place], transfers[place])
-            except Exception as error:
-                problems.append(repr(error))
+            beliefs[place] = _read_belief(await pending[place], transfers[place])
 
         def call_all() -> None:
             for place, valid in enumerate(transfers):
@@ -78,7 +76,7 @@ class JudgeRunner:
                         pending[place] = answer
                     elif is_wanted:
                         beliefs[place] = _read_belief(answer, valid)
-                except Exception as error:
+                except (Exception, asyncio.CancelledError) as error:
                     problems.append(repr(error))
             self._threads.discard(call_all)
 

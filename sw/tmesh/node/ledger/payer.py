@@ -14,9 +14,9 @@ from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.storage.ledger_file import StoredCall
 from tmesh.payments.receipts import Receipt
-from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.transfers import MAX_ENDS, NEVER, Transfer
-from tmesh.payments.wallet import PaymentOrder, Wallet
+from tmesh.payments.wallet import PaymentOrder, PaymentPlan, Wallet
 
 #: The most calls that wait at once.
 MAX_CALLS = 2048
@@ -62,6 +62,10 @@ class Payer:
         plan: Callable[[PaymentOrder], Awaitable[SignedTransfer]],
     ) -> Receipt:
         request = _describe_request(verb, order)
+        if self._calls >= MAX_CALLS:
+            if self._service.file.find_call(call_id) is not None:
+                raise MayStillCommit(f"{self._calls:,} other calls are waiting", call_id)
+            raise Refused(Cause.QUEUE_FULL, f"{self._calls:,} calls are waiting")
         with self._count_call():
             async with self._find_lock("id", call_id):
                 stored = self._service.file.find_call(call_id)
@@ -80,34 +84,43 @@ class Payer:
     async def _plan_payment(self, order: PaymentOrder) -> SignedTransfer:
         """Return the payment's transfer. Calls for one asset get their coins in turn."""
         waiting, ticket = self._waiting[order.asset], object()
-        waiting[ticket] = order.amount
         try:
-            await asyncio.sleep(0)  # calls that start together then know of each other
-            async with self._find_lock("asset", order.asset):
-                del waiting[ticket]
-                try:
-                    return await self._gather_coins(order)
-                except Refused as refusal:
-                    if refusal.cause != Cause.NO_FUNDS:
-                        raise
-                await self._service.catch_up()
-                return await self._gather_coins(order)
+            while True:
+                waiting[ticket] = order.amount
+                await asyncio.sleep(0)  # calls that start together then know of each other
+                async with self._find_lock("asset", order.asset):
+                    del waiting[ticket]
+                    plan = await self._await_plan(order)
+                    if plan.payment is not None:
+                        return plan.payment
+                    # They reserve their coins before the next call gets its turn.
+                    merging = asyncio.gather(
+                        *map(self._settle, plan.merges), return_exceptions=True
+                    )
+                for outcome in (outcomes := await merging):
+                    if isinstance(outcome, BaseException):
+                        raise outcome
+                order = order._replace(failures=order.failures + (None in outcomes))
         finally:
             waiting.pop(ticket, None)
 
-    async def _gather_coins(self, order: PaymentOrder) -> SignedTransfer:
-        while True:
-            amounts = list(itertools.islice(self._waiting[order.asset].values(), MAX_ENDS))
-            plan = self._wallet.plan_payment(self._find_issuer(order), amounts)
-            if plan.payment is not None:
-                return plan.payment
-            if not plan.merges:
-                await self._service.await_change()
-            outcomes = await asyncio.gather(*map(self._settle, plan.merges), return_exceptions=True)
-            for outcome in outcomes:
-                if isinstance(outcome, BaseException):
-                    raise outcome
-            order = order._replace(failures=order.failures + (None in outcomes))
+    async def _await_plan(self, order: PaymentOrder) -> PaymentPlan:
+        """Wait for enough free coins. Give up the turn after a while, as a team may be frozen."""
+        try:
+            plan = self._make_plan(order)
+        except Refused:  # the coins may be on their way
+            await self._service.catch_up()
+            plan = self._make_plan(order)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(self._service.patience):
+                while plan == PaymentPlan():
+                    await self._service.await_change()
+                    plan = self._make_plan(order)
+        return plan
+
+    def _make_plan(self, order: PaymentOrder) -> PaymentPlan:
+        amounts = list(itertools.islice(self._waiting[order.asset].values(), MAX_ENDS))
+        return self._wallet.plan_payment(self._find_issuer(order), amounts)
 
     def _find_issuer(self, order: PaymentOrder) -> PaymentOrder:
         if order.issuer:
@@ -182,8 +195,6 @@ class Payer:
 
     @contextlib.contextmanager
     def _count_call(self) -> Iterator[None]:
-        if self._calls >= MAX_CALLS:
-            raise Refused(Cause.QUEUE_FULL, f"{self._calls:,} calls are waiting")
         self._calls += 1
         try:
             yield

@@ -35,8 +35,8 @@ log = logging.getLogger("tmesh.node")
 #: callers that a block has woken can submit in time for the next one.
 _YIELDED_TURNS = 4
 
-#: A call waits this many Δ at most for the blocks that the node knows to be on their way.
-_CATCH_UP_DELTAS = 4
+#: A call waits this many Δ at most for blocks that should be on their way.
+_PATIENCE_DELTAS = 4
 
 
 class LedgerPorts(NamedTuple):
@@ -67,6 +67,8 @@ class LedgerService:
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack, ports: LedgerPorts) -> None:
         assert home.swarm.sections is not None
         self._rules = home.swarm.sections
+        #: The seconds after which a call stops to expect a block.
+        self.patience = _PATIENCE_DELTAS * self._rules.delta
         self._ports = ports
         self._loop = asyncio.get_running_loop()
         key = Signer(0, home.secret).public
@@ -199,7 +201,7 @@ class LedgerService:
         targets = {team: self._find_target(team) for team in self.keeper.teams}
         replicas = self.keeper.replicas
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(_CATCH_UP_DELTAS * self._rules.delta):
+            async with asyncio.timeout(self.patience):
                 while any(replicas[team].state.slot.number < end for team, end in targets.items()):
                     await self.await_change()
 

@@ -146,9 +146,10 @@ class LedgerFile:
         rows = [(coin.id, *coin.output) for coin in coins]
         self._write("INSERT OR IGNORE INTO wallet VALUES (?, ?, ?, ?, ?, ?)", rows)
 
-    def drop_coins(self, output_ids: Iterable[bytes]) -> None:
-        """Take any of these outputs out of the wallet."""
-        self._write("DELETE FROM wallet WHERE id = ?", list(zip(output_ids)))
+    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> None:
+        """Take these outputs out of the wallet, if `team` keeps them."""
+        rows = [(output_id, team) for output_id in output_ids]
+        self._write("DELETE FROM wallet WHERE id = ? AND team = ?", rows)
 
     def list_own_coins(self, issuer: bytes, asset: str) -> Iterator[Coin]:
         """Yield the owner's coins of one asset, the largest first."""
@@ -293,5 +294,5 @@ class _TeamTables:
         file._write("INSERT INTO imports VALUES (?, ?)", imports)
         file._write("DELETE FROM outputs WHERE id = ?", list(zip(changes.spent)))
         file._write("INSERT INTO outputs VALUES (?, ?, ?, ?, ?, ?)", outputs)
-        file.drop_coins([*changes.spent, *changes.imported])
+        file.drop_coins(team, [*changes.spent, *changes.imported])
         file.add_coins(coin for coin in changes.made if coin.output.owner == file.owner)

@@ -10,6 +10,7 @@ from tests.sw.node.swarms import EAST, Air, decide_all, now, simulated, split
 from tests.sw.node.swarms import make_swarm as make_plain_swarm
 from tmesh import InvalidInput, NotSupported
 from tmesh.consensus.wire import Signer
+from tmesh.fusion.blocks.header import Tip
 from tmesh.node.home import Home
 from tmesh.node.ledger import payer
 from tmesh.payments import Cause, MayStillCommit, Output, Receipt, Refused, Transfer, queue
@@ -288,3 +289,48 @@ async def test_a_payment_outlives_blocks_that_have_no_room_for_it(tmp_path, monk
             while not call.done():
                 assert read_state(node)["height"] < 100
                 await asyncio.sleep(0)
+
+
+@simulated
+async def test_a_full_queue_never_calls_a_listed_transfer_failed(tmp_path, monkeypatch):
+    async with running(make_swarm(tmp_path)[:2]) as (node, _):
+        issue = Transfer([], [Output(node.ledger.key, "credit", 1)])
+        for call in (
+            node.ledger.issue(1, "credit", id="a", timeout=1),
+            node.ledger.submit(issue, timeout=1),
+        ):
+            with pytest.raises(MayStillCommit):
+                await call
+        monkeypatch.setattr(payer, "MAX_CALLS", 0)
+        monkeypatch.setattr(queue, "MAX_QUEUE_BYTES", 0)
+        with pytest.raises(MayStillCommit, match="other calls are waiting"):
+            await node.ledger.issue(1, "credit", id="a")
+        assert (await expect_refusal(node.ledger.submit(issue), Cause.QUEUE_FULL)).may_commit
+
+
+@simulated
+async def test_proofs_that_are_no_bytes_stop_no_node(tmp_path):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        entry = Transfer([], [Output(ALICE.public, "credit", 1)]).sign(node.ledger.swarm_id)
+        with pytest.raises(InvalidInput, match="proofs"):
+            await node.ledger.submit(entry._replace(proofs=entry.proofs.hex()))
+        await node.ledger.issue(1, "credit")
+
+
+@simulated
+async def test_a_liar_cannot_lengthen_the_window_without_waiting_for_it(tmp_path, monkeypatch):
+    """While a member is off, a liar voids each slot. It falls silent once that member is back."""
+    folders = make_swarm(tmp_path)
+    async with running(folders[:3]) as nodes:
+        keeper = nodes[2]._host.ledger.keeper
+        build = keeper.replicas[""].build_evidence
+        monkeypatch.setattr(
+            keeper.replicas[""],
+            "build_evidence",
+            lambda beliefs: build(beliefs)._replace(tip=Tip(9)),
+        )
+        call = asyncio.create_task(nodes[0].ledger.issue(1, "credit"))
+        await asyncio.sleep(5)
+        monkeypatch.setattr(keeper, "report", lambda *_: [])
+        async with running(folders[3:]):
+            await asyncio.wait_for(call, 15)

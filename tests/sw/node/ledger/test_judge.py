@@ -134,3 +134,14 @@ def test_a_blocking_judge_takes_only_a_few_threads():
         assert len(hanging) <= 4
     finally:
         release.set()
+
+
+@simulated
+async def test_a_judge_whose_sensor_was_cancelled_has_no_opinion():
+    sensor = asyncio.get_running_loop().create_future()
+
+    async def judge(transfer, spent):
+        return await sensor
+
+    runner = JudgeRunner(judge, 0.1)
+    assert [await runner.collect_beliefs(list_transfers("a")) for _ in range(2)] == [[0.5]] * 2

@@ -1,6 +1,7 @@
 """Each team keeps its own ledger, and coins cross between them."""
 
 import asyncio
+import contextlib
 
 import pytest
 
@@ -10,7 +11,8 @@ from tests.sw.node.swarms import Air, simulated, split
 from tmesh import merge
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.node.home import SETTINGS, Home
-from tmesh.payments import MayStillCommit, Refused, Transfer
+from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.payments import Coin, MayStillCommit, Output, Refused, Transfer
 
 FOLLOWING = ["all", "own"]
 
@@ -143,3 +145,28 @@ async def test_all_nodes_notice_a_fork_and_get_both_of_its_branches(tmp_path):
     histories = [merge([folder]) for folder in folders[1:]]
     assert len({history.digest for history in histories}) == 1
     assert (len(histories[0].pruned), list(histories[0].captured)) == (3, ["a/"])
+
+
+@simulated
+async def test_calls_that_need_a_frozen_team_hold_up_no_others(tmp_path):
+    folders = make_teams(tmp_path, "own", a=(0, 1), b=(1, 2))
+    async with running(folders[:2]) as (_, node):
+        async with running(folders[2:]):
+            for team in ("a/", "b/"):
+                await node.ledger.issue(50, "credit", team=team)
+            with pytest.raises(Refused, match="keeps no ledger of 'b/'"):
+                await node.ledger.pay(1, "credit", 0, team="b/")
+        stuck = [asyncio.create_task(node.ledger.pay(80, "credit", 0)) for _ in range(2)]
+        await asyncio.sleep(5)
+        await node.ledger.pay(5, "credit", 0, timeout=5)
+        async with running(folders[2:]):
+            outcomes = await asyncio.gather(*stuck, return_exceptions=True)
+    assert [outcome.cause for outcome in outcomes if isinstance(outcome, Refused)] == ["no-funds"]
+
+
+def test_a_team_cannot_take_another_teams_coin_out_of_a_wallet():
+    coin = Coin(bytes(33), Output(bytes(32), "credit", 1, bytes(32), "a/"))
+    with contextlib.closing(LedgerFile(None, bytes(32))) as file:
+        file.add_coins([coin])
+        file.drop_coins("b/", [coin.id])
+        assert file.list_coins(bytes(32)) == [coin]
