@@ -198,10 +198,10 @@ def merge(
     members = merging.find_newest_swarm(sources) if swarm is None else read_swarm(swarm)
     with show_progress() as progress:
         history = merging.merge(sources, members, progress=progress)
+    focus = None if ancestry is None else find_transfer(history, ancestry)
     lines = summarise_history(history, KeyLabels(members))
     print(format_json(history.to_dict()) if as_json else "\n".join(lines))
     if picture is not None:
-        focus = None if ancestry is None else find_transfer(history, ancestry)
         draw_history(history, picture, focus=focus)
     if history.pruned:
         raise typer.Exit(NO_COMMIT)
