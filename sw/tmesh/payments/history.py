@@ -48,7 +48,7 @@ class MergedHistory:
     sound: frozenset[bytes]
     #: False, or one of two valid spends of an output, or a descendant of those.
     pruned: frozenset[bytes]
-    #: Not pruned, but with an ancestor that the certificates lack.
+    #: Not pruned, but the certificates lack an ancestor, or the commit by the transfer's own team.
     unfounded: frozenset[bytes]
     #: By a team's prefix: its first offence, which is a fork, a false commit or a double spend.
     captured: Mapping[str, str]
@@ -197,7 +197,7 @@ class _Audit:
         self._commits = commits
         self.transfers = {name: _describe_commits(own) for name, own in commits.items()}
         self.false = set[bytes]()
-        #: The transfers with a parent that no block has committed.
+        #: The transfers that lack a parent, or the commit by their own team.
         self.orphans = set[bytes]()
         self.children = defaultdict[bytes, list[bytes]](list)
         self.offences: list[tuple[str, int, str]] = []
@@ -206,7 +206,7 @@ class _Audit:
 
     def check_commits(self, transfer_id: bytes) -> None:
         """Classify a transfer. One good commit suffices, so a team cannot smear another's."""
-        transfer = self.transfers[transfer_id].transfer
+        transfer, team, _, _ = self.transfers[transfer_id]
         parents = _list_parents(transfer)
         for parent in parents:
             self.children[parent].append(transfer_id)
@@ -223,7 +223,10 @@ class _Audit:
         for commit in passed[1:]:
             self.offences.append((commit.team, commit.slot, "a repeated commit"))
         if transfer is None or not passed:
-            self.false.add(transfer_id)
+            if transfer and transfer.team != team and transfer.team in self._roster.teams:
+                self.orphans.add(transfer_id)  # its own team may have committed it in a lost block
+            else:
+                self.false.add(transfer_id)
             return
         if not all(parent in self.transfers for parent in parents):
             self.orphans.add(transfer_id)
@@ -255,8 +258,10 @@ class _Audit:
                 if maker.outputs[place].team != commit.team:
                     raise Refused(Cause.WRONG_TEAM)
                 spent.append(maker.outputs[place])
-        if len(spent) == len(transfer.inputs):
-            check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
+        if len(spent) < len(transfer.inputs):
+            # The sums are unknown, but a made-up input must not hide the theft of a known one.
+            transfer = transfer._replace(outputs=spent)
+        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
 
 
 def _describe_commits(commits: list[_Commit]) -> CommittedTransfer:

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import stat
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TypeAlias
@@ -13,14 +14,15 @@ from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.history import MergedHistory, Progress, merge_certificates
 from tmesh.payments.receipts import HasGeneses
 from tmesh.payments.roster import SwarmRoster
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput, TMeshError
+from tmesh.support.files import named
 
 #: A node's folder, its file `*.ledger`, or one block's certificate.
 HistorySource: TypeAlias = str | os.PathLike[str] | SlotCertificate | bytes
 
 
 def merge(
-    sources: Iterable[HistorySource],
+    sources: Iterable[HistorySource] | HistorySource,
     swarm: HasGeneses | str | os.PathLike[str] | None = None,
     *,
     progress: Progress = lambda stage, done, steps: None,
@@ -46,11 +48,10 @@ def merge(
     TMeshError
         If a source cannot be read, is of another swarm, or the swarm has no ledger.
     """
-    sources = [sources] if isinstance(sources, str | bytes | os.PathLike) else list(sources)
+    if isinstance(sources, str | bytes | os.PathLike | SlotCertificate):
+        sources = [sources]
+    sources = list(sources)
     paths = [Path(source) for source in sources if isinstance(source, str | os.PathLike)]
-    for path in paths:
-        if not path.exists():
-            raise InvalidInput(f"{path}: No such file or folder")
     if swarm is None:
         swarm = find_newest_swarm(paths)
     elif isinstance(swarm, str | os.PathLike):
@@ -62,7 +63,7 @@ def merge(
 
 def find_newest_swarm(paths: Sequence[Path]) -> Swarm:
     """Return the swarm file with the most generations, among those in or beside `paths`."""
-    files = [(path if path.is_dir() else path.parent) / SWARM for path in paths]
+    files = [(path if _is_folder(path) else path.parent) / SWARM for path in paths]
     swarms = {file: Swarm.load(file) for file in dict.fromkeys(files) if file.exists()}
     if not swarms:
         raise InvalidInput(
@@ -81,13 +82,35 @@ def _read_source(source: HistorySource, roster: SwarmRoster) -> Iterator[bytes]:
     elif isinstance(source, bytes):
         yield source
     elif isinstance(source, str | os.PathLike):
-        yield from _read_file(_find_file(Path(source), roster))
+        certificates = _read_file(_find_file(Path(source), roster))
+        if certificates and not any(_is_certified(encoded, roster) for encoded in certificates):
+            raise InvalidInput(
+                f"{source}: its blocks are of another swarm, or of a later generation"
+            )
+        yield from certificates
     else:
         raise InvalidInput(f"sources: a {type(source).__name__} is no path and no certificate")
 
 
+def _is_certified(encoded: bytes, roster: SwarmRoster) -> bool:
+    try:
+        roster.find_generation(SlotCertificate.decode(encoded))
+    except InvalidCertificate:
+        return False
+    return True
+
+
+def _is_folder(path: Path) -> bool:
+    """Tell a folder from a regular file. Raises a `TMeshError` for all else, such as a pipe."""
+    with named(path):
+        mode = path.stat().st_mode
+    if not stat.S_ISDIR(mode) and not stat.S_ISREG(mode):
+        raise InvalidInput(f"{path}: it is no folder and no regular file")
+    return stat.S_ISDIR(mode)
+
+
 def _find_file(path: Path, roster: SwarmRoster) -> Path:
-    if not path.is_dir():
+    if not _is_folder(path):
         return path
     file = Home(path).find_ledger(roster.geneses[0])
     if not file.exists():
@@ -95,8 +118,17 @@ def _find_file(path: Path, roster: SwarmRoster) -> Path:
     return file
 
 
-def _read_file(path: Path) -> Iterator[bytes]:
-    with contextlib.closing(LedgerFile(path, read_only=True)) as file:
-        for log, length in file.lengths.items():
-            for position in range(length if log.has_blocks else 0):
-                yield file.read_item(log, position)
+def _read_file(path: Path) -> list[bytes]:
+    # SQLite checks no column's type, so a damaged file can hold any value anywhere.
+    damage = FileError(f"{path}: it is damaged, since a table has unexpected values")
+    try:
+        with contextlib.closing(LedgerFile(path, read_only=True)) as file:
+            logs = {log: length for log, length in file.lengths.items() if log.has_blocks}
+            items = [file.read_item(log, place) for log in logs for place in range(logs[log])]
+    except TMeshError:
+        raise
+    except (TypeError, ValueError):
+        raise damage from None
+    if not all(isinstance(item, bytes) for item in items):
+        raise damage
+    return items
