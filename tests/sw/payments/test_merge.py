@@ -1,0 +1,104 @@
+"""The merge of random histories with captured teams agrees with an oracle."""
+
+import dataclasses
+import random
+from collections import Counter
+
+import pytest
+
+from tests.sw.payments.bench import Bench
+from tests.sw.payments.merge_histories import FAIR, TRICKS, RandomHistory
+from tests.sw.payments.merge_oracle import Findings, predict_findings
+from tmesh.payments.history import merge_certificates
+from tmesh.payments.state import TeamState
+
+HISTORIES = 1000
+BATCH = 40
+
+
+def check_merge(history):
+    """Merge a history in two orders, compare it with the oracle, and return it."""
+    certificates = history.list_certificates()
+    merged = merge_certificates(certificates, history.roster)
+    classes = merged.sound, merged.pruned, merged.unfounded
+    found = Findings(*classes, set(merged.captured), merged.culprits, merged.unlisted)
+    assert found == predict_findings(history)
+    assert merged.ignored == len(set(history.junk))
+    assert merged.captured.keys() <= history.captured
+    assert merged.culprits <= history.liars
+
+    rng = random.Random(merged.digest)
+    repeated = certificates + rng.choices(certificates, k=len(certificates))
+    rng.shuffle(repeated)
+    again = merge_certificates(repeated, history.roster)
+    assert (again.digest, again.to_dict(), again) == (merged.digest, merged.to_dict(), merged)
+
+    spent = [name for sound in merged.sound for name in merged.transfers[sound].transfer.inputs]
+    assert len(spent) == len(set(spent))
+    assert {name[:-1] for name in spent} <= merged.sound
+    return merged
+
+
+@pytest.mark.slow
+@pytest.mark.long_cases(first=range(BATCH, HISTORIES, BATCH))
+@pytest.mark.parametrize("first", range(0, HISTORIES, BATCH))
+def test_the_oracle_agrees_and_no_honest_team_or_member_is_named(first):
+    seen = Counter()
+    for seed in range(first, first + BATCH):
+        print("seed", seed)
+        merged = check_merge(RandomHistory(seed))
+        seen.update(name for name in Findings._fields if getattr(merged, name))
+    assert seen.keys() >= {"sound", "pruned", "unfounded", "captured", "unlisted"}
+
+
+@pytest.mark.parametrize("trick", [*TRICKS, "fork"])
+def test_each_trick_alone_exposes_its_team(trick):
+    """The exception is a made-up input, which looks like one from a lost block."""
+    options = {"steps": 70, "captured": ["a"], "tricks": [trick]}
+    whole = check_merge(RandomHistory(0, loss=0, **options))
+    if trick == "phantom":
+        assert whole.unfounded
+    else:
+        assert list(whole.captured) == ["a"]
+    check_merge(RandomHistory(0, loss=0.2, **options))
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_real_member_accepts_each_block_of_the_teams_that_count_as_honest(seed):
+    history = RandomHistory(seed, captured=["a"], tricks=[*TRICKS, "fork"])
+    for team in history.teams[1:]:
+        bench = Bench(*history.geneses, me=history.geneses[-1].keys[0])
+        state = TeamState(history.roster, team, bench.store.open_team(team))
+        for block in history.blocks:
+            if block.team == team and block.slot == state.slot.number:
+                state.apply(block.certificate)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_all_commits_of_honest_teams_are_sound(seed):
+    history = RandomHistory(seed, captured=[], loss=0)
+    commits = [commit.plan for block in history.blocks for commit in block.commits]
+    assert {plan.kind for plan in commits} <= set(FAIR)
+    assert check_merge(history).sound == {plan.entry.id for plan in commits}
+
+
+def test_a_smear_prunes_nothing_even_if_the_victims_blocks_are_lost():
+    history = RandomHistory(0, steps=70, captured=["a"], loss=0, tricks=["smear"])
+    history.kept = [block for block in history.blocks if block.team == "a"]
+    merged = check_merge(history)
+    smeared = {c.plan.entry.id for b in history.kept for c in b.commits if c.plan.kind == "smear"}
+    assert smeared
+    assert (merged.pruned, smeared - merged.unfounded) == (set(), set())
+
+
+def test_the_digest_tells_classes_and_captured_teams_apart():
+    history = RandomHistory(0, captured=[], loss=0)
+    merged = check_merge(history)
+    changes = [
+        {},
+        {"sound": frozenset(), "pruned": merged.sound},
+        {"sound": frozenset(), "unfounded": merged.sound},
+        {"sound": frozenset(sorted(merged.sound)[1:])},
+        {"captured": {"a": "a fork in slot 0"}},
+    ]
+    assert len({dataclasses.replace(merged, **change).digest for change in changes}) == len(changes)
