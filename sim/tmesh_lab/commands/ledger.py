@@ -6,9 +6,13 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
+from tmesh.support import checks
 
 
 def ledger(
+    part: Annotated[
+        str, typer.Argument(help="nodes, or merge for the merge of histories.")
+    ] = "nodes",
     blocks: Annotated[
         int, typer.Option(min=0, help="Blocks in the history of the aged nodes; 0 skips them.")
     ] = 100_000,
@@ -25,6 +29,9 @@ def ledger(
     """Measure the ledger among four node processes on one core, beside etcd."""
     from tmesh_lab.commands.fusion import print_tables
     from tmesh_lab.experiments.ledger_speed import measure_ledger
+    from tmesh_lab.experiments.merge_speed import measure_merges
 
+    checks.choice("part", part, ("nodes", "merge"))
     check_outputs(json_path)
-    write_json(json_path, print_tables(measure_ledger(blocks, baseline)))
+    rows = measure_ledger(blocks, baseline) if part == "nodes" else measure_merges()
+    write_json(json_path, print_tables(rows))

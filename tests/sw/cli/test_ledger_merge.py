@@ -130,8 +130,7 @@ def test_the_picture_shows_the_history_or_one_ancestry(fork, merge, tmp_path):
     assert merge(*fork.folders, "--picture", picture)[0] == 1
     assert "4 transfers: 1 sound, 3 pruned" in picture.read_text()
     assert merge(*fork.folders, "--picture", picture, "--ancestry", fork.onward[:9].upper())[0] == 1
-    assert fork.first[:6] in picture.read_text()
-    assert fork.second[:6] not in picture.read_text()
+    assert f"{fork.onward[:6]} has 3 transfers: 1 sound, 2 pruned" in picture.read_text()
 
 
 def test_bad_options_of_the_picture_are_refused(fork, refuse, tmp_path, monkeypatch):

@@ -248,7 +248,7 @@ class _RowPlanner:
         for place, spender in enumerate(self._spenders[output_id]):
             row = self._find_row(team, row, x) if place else row
             self._tracks[spender][output_id] = team, row
-            self._busy_until[team][row] = max(self._xs[spender], x) + self._step / 16
+            self._busy_until[team][row] = max(self._xs[spender], x) + 0.7 * self._step
 
     def _find_first_spend(self, output_id: bytes) -> float:
         return min((self._xs[name] for name in self._spenders[output_id]), default=math.inf)

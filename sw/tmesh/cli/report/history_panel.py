@@ -228,7 +228,7 @@ class HistoryPanel:
         for output_id, output in transfer.list_coins():
             amount = f"{output.amount:,}" if output.amount < 10**6 else f"{output.amount:.1e}"
             text = amount if transfer.inputs else f"{amount} {output.asset}"
-            text = _shorten_text(text, max(len(amount), 2 * letters // 3))
+            text = _shorten_text(text, max(len(amount), letters))
             _write_label(axes, text, self.layout.points[output_id], 1, color=GREY)
 
     # The summary
