@@ -16,7 +16,7 @@ from tmesh.node import testnet
 from tmesh.payments import MayStillCommit, Refused, Transfer
 from tmesh.support.errors import LinkError
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 TEAMS = [Team(prefix="a/", agents=[0, 1, 2, 3]), Team(prefix="b/", agents=[4, 5, 6, 7])]
 
