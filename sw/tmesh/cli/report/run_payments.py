@@ -59,13 +59,12 @@ def _tell_story(result: PaymentResult) -> Iterator[str]:
     if result.skipped:
         yield f"No coin was free for {format_count(result.skipped, 'further request')}."
     if leases := result.select("lease"):
-        free = _count_commits([lease for lease in leases if lease.is_free])
-        occupied = _count_commits([lease for lease in leases if not lease.is_free])
-        yield f"Their beliefs granted {free} leases of a free pad, and {occupied} of a taken one."
+        for state, is_free in ("a free", True), ("an occupied", False):
+            if own := [lease for lease in leases if lease.is_free == is_free]:
+                yield _tell_verdicts(own, f"leases of {state} pad")
     if rivals := result.select("double spend"):
-        coins = format_count(len(rivals) // 2, "coin")
-        outcome = f"{_count_commits(rivals)} transfers committed{_list_causes(rivals)}"
-        yield f"Cheats spent {coins} twice: {outcome}."
+        attempts = format_count(len(rivals) // 2, "attempt")
+        yield f"In {attempts} at a double spend, {_tell_verdicts(rivals, 'transfers')}"
     for start, end in result.splits:
         yield _tell_split(start, end, result.count_commits(start, end))
     yield from _tell_merge(result)
@@ -73,18 +72,15 @@ def _tell_story(result: PaymentResult) -> Iterator[str]:
 
 def _tell_payments(payments: Sequence[TransferRequest]) -> str:
     crossed = sum(each.is_crossing and each.committed_at is not None for each in payments)
-    outcome = f"{_count_commits(payments)} payments committed{_list_causes(payments)}."
+    outcome = _tell_verdicts(payments, "payments")
     return outcome + f" {crossed:,} of them went to another team." * bool(crossed)
 
 
-def _count_commits(requests: Sequence[TransferRequest]) -> str:
-    return f"{sum(each.committed_at is not None for each in requests):,} of {len(requests):,}"
-
-
-def _list_causes(requests: Iterable[TransferRequest]) -> str:
+def _tell_verdicts(requests: Sequence[TransferRequest], noun: str) -> str:
     causes = Counter(each.cause or "no verdict" for each in requests if each.committed_at is None)
     listed = ", ".join(f"{cause}: {count:,}" for cause, count in causes.most_common())
-    return f" ({listed})" if causes else ""
+    share = f"{len(requests) - causes.total():,} of {len(requests):,}"
+    return f"{share} {noun} committed{f' ({listed})' * bool(causes)}."
 
 
 def _tell_split(start: float, end: float, commits: Mapping[str, int]) -> str:

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 PAYMENT_METRICS = {
     "payments": "payments that the agents asked for",
     "committed": "payments that committed",
+    "skipped": "further requests that were due, but found no free coin in their team",
     "throughput": "committed payments a second, until the last of them",
     "latency": "median seconds from a payment's request to its commit",
     "pruned_transfers": "transfers that the merge of all histories prunes",
@@ -80,6 +81,7 @@ class SimulatedPayments:
             "bytes": result.bytes,
             "seconds": result.seconds,
             **result.measure_payments(),
+            "skipped": result.skipped,
             "pruned_transfers": len(result.history.pruned),
         }
 

@@ -15,7 +15,7 @@ from tmesh.support.errors import InvalidInput
 
 STORY = tmesh.Scenario.shipped("ledger").varied(device="model")
 
-SHORT = vary_scenario(STORY, {"payments.duration": 2, "partitions": [], "byzantine": {}}, [])
+SHORT = vary_scenario(STORY, {"payments.duration": 1, "partitions": [], "byzantine": {}}, [])
 
 
 def vary(base=SHORT, /, **changes):
@@ -94,7 +94,9 @@ def test_both_sides_commit_during_the_split_and_the_team_across_it_waits(story):
         if request.cause is None and split.start < request.asked_at < request.decided_at < split.end
     }
     assert teams == {"west", "east"}
-    assert {team for team, count in story.count_commits(3, 6).items() if count} == teams
+    assert {
+        team for team, count in story.count_commits(split.start, split.end).items() if count
+    } == teams
 
 
 def test_a_lease_commits_only_if_its_pad_is_free_although_liars_say_the_opposite(story):
@@ -106,7 +108,7 @@ def test_a_lease_commits_only_if_its_pad_is_free_although_liars_say_the_opposite
 
 
 def test_exactly_one_transfer_of_each_double_spend_commits():
-    result = tmesh.run(vary(payments__double_spends=6, payments__crossing=1))
+    result = tmesh.run(vary(payments__double_spends=6, payments__coins=3))
     audit(result)
     rivals = result.select("double spend")
     assert len(rivals) == 12
@@ -115,7 +117,7 @@ def test_exactly_one_transfer_of_each_double_spend_commits():
     )
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("follow", ["all", "own"])
 def test_the_merge_names_the_captured_team_alone_and_prunes_its_fork(seed, follow):
     result = tmesh.run(vary(teams__captured=1, payments__follow=follow), seed=seed)
@@ -133,24 +135,23 @@ def test_the_merge_names_the_captured_team_alone_and_prunes_its_fork(seed, follo
 
 
 def test_agents_that_follow_their_own_teams_spend_coins_of_others_without_their_blocks():
-    scenario = vary(payments__follow="own", payments__crossing=1, payments__load=8)
+    scenario = vary(payments__follow="own", payments__crossing=1, payments__load=6)
     result = tmesh.run(scenario)
     commits = audit(result)
     assert any(commits[name[:32]].team != t.team for t in commits.values() for name in t.inputs)
     own, _ = read_commits(result, result.certificates[0])
     assert own == {name: each for name, each in commits.items() if each.team == "west"}
-    assert result.bytes < tmesh.run(vary(scenario, payments__follow="all")).bytes
 
 
 @pytest.mark.parametrize(
     "changes",
     [
-        *({"byzantine": {kind: [2, 8, 14]}} for kind in ("mute", "garbage", "equivocate", "late")),
-        {"kills": 20},
+        *({"byzantine": {kind: [1, 5, 9]}} for kind in ("mute", "garbage", "equivocate", "late")),
+        {"kills": 30, "payments__duration": 2},
         {"channel": "802.11"},
         {"channel": "uav-mesh"},
         {"rules": {}, "teams": None},
-        {"rules": {}, "teams": {"cell_size": 4, "split_seconds": 1}, "agents": 20},
+        {"rules": {}, "teams": {"cell_size": 3, "split_seconds": 0.5}},
     ],
     ids=str,
 )
@@ -161,7 +162,7 @@ def test_all_payments_commit(changes):
 
 
 def test_the_load_is_fixed_for_each_team_and_a_share_of_it_crosses():
-    changes = {"payments": {"duration": 1, "load": 40, "coins": 10, "crossing": 0.25}}
+    changes = {"payments": {"duration": 0.25, "load": 160, "coins": 20, "crossing": 0.25}}
     result = tmesh.run(vary(**changes))
     audit(result)
     assert Counter(each.transfer.team for each in result.requests) == dict.fromkeys(
@@ -173,7 +174,7 @@ def test_the_load_is_fixed_for_each_team_and_a_share_of_it_crosses():
 
 
 def test_a_run_that_ends_in_a_split_says_so():
-    split = {"start": 0, "end": 9, "groups": [list(range(8))]}
+    split = {"start": 0, "end": 9, "groups": [list(range(6))]}
     result = tmesh.run(vary(partitions=[split], seconds=3))
     assert not result.is_at_rest
     assert len(set(result.digests.values())) == 2
