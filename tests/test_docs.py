@@ -57,7 +57,7 @@ STORED_APART = {
 }
 
 #: The README's numerals that no command prints: targets of links, names and the design's constants.
-NO_FIGURE = re.compile(r"\]\(.*?\)|ECP5-\d+F|Python ≥ 3\.11|License 2\.0|4×4|64-bit")
+NO_FIGURE = re.compile(r"\]\(.*?\)|ECP5-\d+F|Python 3[\d. to]+|License 2\.0|4×4|64-bit")
 
 
 @pytest.mark.slow_cases(
