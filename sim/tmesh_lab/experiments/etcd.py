@@ -8,13 +8,12 @@ import contextlib
 import dataclasses
 import http.client
 import json
-import os
 import re
 import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -154,10 +153,10 @@ def has_load_tool() -> bool:
     return found() and shutil.which("etcdctl") is not None
 
 
-def measure_rate(members: int, port: int, tool_cores: Collection[int]) -> float:
+def measure_rate(members: int, port: int, prepare_tool: Callable[[], None]) -> float:
     """Return the writes a second of a local cluster, under the largest load of etcd's own tool.
 
-    That is 1,000 clients for a minute. They run on `tool_cores`, and all talk to the leader.
+    That is 1,000 clients for a minute. All talk to the leader. Their process calls `prepare_tool`.
     """
     bases = [port + 2 * member for member in range(members)]
     cluster = [EtcdMember(*(f"127.0.0.1:{base + n}" for n in (0, 0, 1))) for base in bases]
@@ -174,7 +173,7 @@ def measure_rate(members: int, port: int, tool_cores: Collection[int]) -> float:
             ["etcdctl", "--endpoints", leader.clients, "check", "perf", "--load", "xl"],
             capture_output=True,
             text=True,
-            preexec_fn=lambda: os.sched_setaffinity(0, tool_cores),
+            preexec_fn=prepare_tool,
         )
     if not (rate := re.search(r"Throughput.* (\d+) writes/s", output.stdout)):
         raise ToolError(f"etcdctl: it has printed no throughput: {output.stderr[-200:]}")

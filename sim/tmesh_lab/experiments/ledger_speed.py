@@ -10,7 +10,7 @@ import tempfile
 import threading
 import time
 import timeit
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -73,7 +73,7 @@ _PAYMENTS = {
 def measure_ledger(blocks: int, baseline: Path | None) -> Iterator[Row]:
     """Yield a row for each case. The `baseline` checkout decides the single transactions."""
     ports = iter(live.PORTS)
-    with _pin_to_one_core() as other_cores:
+    with _pin_to_one_core() as leave_core:
         with _run_swarm(next(ports), has_ledger=False, baseline=baseline) as swarm:
             yield from swarm.measure(_TRANSACTIONS)
         with _run_swarm(next(ports), has_judge=True) as swarm:
@@ -86,7 +86,7 @@ def measure_ledger(blocks: int, baseline: Path | None) -> Iterator[Row]:
                 aged = {f"{name}, after {blocks:,} blocks": case for name, case in cases.items()}
                 yield from swarm.measure(aged)
         if etcd.has_load_tool():
-            rate = etcd.measure_rate(NODES, next(ports), other_cores)
+            rate = etcd.measure_rate(NODES, next(ports), leave_core)
             yield _EMPTY_ROW | {"case": "etcd, writes", "a second": rate}
         with _sample_signature_checks() as checks:
             time.sleep(_GREETING)
@@ -207,11 +207,13 @@ def _sample_signature_checks() -> Iterator[list[float]]:
 
 
 @contextlib.contextmanager
-def _pin_to_one_core() -> Iterator[set[int]]:
-    """Keep this process, and all that it starts, on its last core. Yield the others, if any."""
+def _pin_to_one_core() -> Iterator[Callable[[], None]]:
+    """Keep this process and its children on one core. Yield a call that moves to the others."""
+    if not (hasattr(os, "sched_getaffinity") and hasattr(os, "sched_setaffinity")):
+        raise ToolError("this measurement needs Linux, to keep all nodes on one core")
     cores = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {max(cores)})
     try:
-        yield cores - {max(cores)} or cores
+        yield partial(os.sched_setaffinity, 0, cores - {max(cores)} or cores)
     finally:
         os.sched_setaffinity(0, cores)
