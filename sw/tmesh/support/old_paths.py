@@ -342,7 +342,6 @@ tmesh.node.ros.transforms → tmesh.poses.topics.transforms: MAX_DEPTH MAX_SAMPL
     read_motion read_quaternion read_time
 tmesh.node.ros.tree → tmesh.poses.ros.survey: WIDTH_PER_ERROR
 tmesh.node.session → tmesh.node.network.replay_window: WINDOW
-tmesh.node.streams.host → tmesh.node.collapser: LIGHT_CODES=_LIGHT_CODES
 tmesh.packets → tmesh.core.isa.commands: Command ROUNDS
 tmesh.packets → tmesh.core.isa.tables: tables=of_packets
 tmesh.report.arena → tmesh.legacy.rounds.model.campaign: EPOCHS
