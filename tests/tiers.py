@@ -38,6 +38,11 @@ COMMISSION = (
     "sw/consensus/finality",
     "sw/consensus/sections/test_schedules.py::test_adversarial_schedules_keep_every_promise",
     "sw/cli/test_run_gossip.py",
+    # The ledger
+    "sw/fusion/blocks",
+    "sw/payments/test_validity.py",
+    "sw/payments/test_vectors.py",
+    "sw/node/ledger/test_calls.py::test_a_double_spend_through_two_nodes_commits_once",
     # Teams
     "sw/consensus/teams",
     "sw/simulation/swarm/test_team_runs.py",
