@@ -19,6 +19,8 @@ from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
+from tmesh.simulation.payments.protocol import PAYMENT_METRICS
+from tmesh.simulation.payments.settings import PaymentSettings
 from tmesh.simulation.studies.study import METRICS, Study
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.reboots import Reboot
@@ -35,6 +37,7 @@ TABLES = {
     "Table [question]": Question,
     "Table [rules]": SectionRules,
     "Table [teams]": TeamSettings,
+    "Table [payments]": PaymentSettings,
     "Table [topology]": Topology,
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,
@@ -115,6 +118,10 @@ def campaign() -> Iterator[str]:
     yield "every answer with a truth is [right](../swarm.md#questions). Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
+    yield "\nWith [`[payments]`](../ledger-simulation.md), `decided` means that the ledgers are at"
+    yield "rest, `followed` that no occupied pad was leased, and `split` that honest agents merge"
+    yield "to different digests. The columns of a question give way to these:\n"
+    yield from (f"- `{name}`: {text}." for name, text in PAYMENT_METRICS.items())
 
 
 def ports() -> Iterator[str]:
