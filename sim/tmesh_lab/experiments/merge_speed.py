@@ -30,7 +30,9 @@ from tmesh_lab.experiments.fusion import Row
 
 SIZES = (10_000, 100_000)
 
-_TEAMS = [Team(prefix=f"t{team}/", agents=list(range(4 * team, 4 * team + 4))) for team in range(4)]
+_TEAMS = tuple(
+    Team(prefix=f"t{team}/", agents=tuple(range(4 * team, 4 * team + 4))) for team in range(4)
+)
 _BLOCK_ENTRIES = 100
 
 #: One transfer in so many goes to the next team, which later spends it with its receipt.

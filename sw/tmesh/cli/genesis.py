@@ -54,8 +54,8 @@ def genesis(
         int | None,
         typer.Option(
             help="Version of the arithmetic. Give 5, which the tensor engines have, and which "
-            "finds frames fastest. Default: that of --replaces, 4 with --links, or else the "
-            "older 1. The board ecpix5 has 2. Maps and trails always use 3."
+            "finds frames fastest. Default: 5 with --ledger, that of --replaces, 4 with --links, "
+            "or else the older 1. The board ecpix5 has 2. Maps and trails always use 3."
         ),
     ] = None,
     links: Annotated[
@@ -122,6 +122,11 @@ def genesis(
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     )
+    if swarm.sections and swarm.sections.ledger and present and not present.genesis.has_ledger:
+        old, new = present.protocol.arithmetic, swarm.sections.arithmetic
+        change = f", and changes the arithmetic from {old} to {new}; --arithmetic {old} keeps it"
+        note = f"note: this turns the ledger on for good{change if old != new else ''}"
+        print(note, file=sys.stderr)
     if swarm.sections is None:
         print(
             "note: this swarm runs rounds, which only chooses labels. For the present protocol, "

@@ -35,7 +35,10 @@ ReceiptFile = Annotated[Path | None, typer.Option(help="Write the receipt to thi
 Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
 Owner = Annotated[
     str | None,
-    typer.Option(help=f"Another owner than the node: {_KEY_NAMES}. '' means nobody's outputs."),
+    typer.Option(
+        help=f"Another owner than the node: {_KEY_NAMES}. '' means nobody. "
+        "Only its coins in the node's teams count."
+    ),
 ]
 
 #: The exit status of a transfer that has not committed, and of a history with a pruned one.
@@ -69,7 +72,7 @@ def issue(
     from tmesh.node.ledger.calls import choose_id
 
     check_outputs(receipt)
-    with _expect_commit(call_id := choose_id(call_id)):
+    with _expect_commit(call_id := choose_id(call_id), as_json):
         result = Client(folder).ledger.issue(
             amount, asset, to=to, memo=memo, team=team, id=call_id, timeout=timeout
         )
@@ -101,7 +104,7 @@ def pay(
     from tmesh.node.ledger.calls import choose_id
 
     check_outputs(receipt)
-    with _expect_commit(call_id := choose_id(call_id)):
+    with _expect_commit(call_id := choose_id(call_id), as_json):
         result = Client(folder).ledger.pay(
             amount, asset, to, issuer=issuer, memo=memo, team=team, id=call_id, timeout=timeout
         )
@@ -145,7 +148,7 @@ def submit(
 
     check_outputs(receipt)
     built = read_transfer(transfer)
-    with _expect_commit(None):
+    with _expect_commit(None, as_json):
         result = Client(folder).ledger.submit(built, timeout=timeout)
     _report_commit(result, folder, receipt, as_json)
 
@@ -172,7 +175,10 @@ def merge(
         Path | None, typer.Option(help="The swarm file; default: the newest among the sources.")
     ] = None,
     picture: Annotated[
-        Path | None, typer.Option(help="Draw the hypergraph into this SVG, PNG or PDF file.")
+        Path | None,
+        typer.Option(
+            help="Draw the hypergraph into this SVG, PNG or PDF file. A long history is summarised."
+        ),
     ] = None,
     ancestry: Annotated[
         str | None,
@@ -208,14 +214,17 @@ def merge(
 
 
 @contextlib.contextmanager
-def _expect_commit(call_id: str | None) -> Iterator[None]:
+def _expect_commit(call_id: str | None, as_json: bool) -> Iterator[None]:
     """Turn each end without a commit into one line and an exit status."""
+    from tmesh.node.ledger.plain import describe_failure
     from tmesh.payments import MayStillCommit, Refused
 
     try:
         yield
     except (Refused, MayStillCommit) as error:
         print(escape_controls(f"tmesh: {error}"), file=sys.stderr)
+        if as_json:
+            print(format_json({"error": str(error), **describe_failure(error)}))
         raise typer.Exit(NO_COMMIT) from None
     except KeyboardInterrupt:
         raise Interrupted(str(MayStillCommit("no verdict yet", call_id))) from None

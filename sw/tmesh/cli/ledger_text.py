@@ -145,14 +145,14 @@ def holds_receipt(path: Path) -> bool:
         if not path.is_file():
             return False
         with path.open("rb") as file:
-            return is_receipt(file.read(32))
+            return is_receipt(_undo_hex(file.read(64)))
     except OSError:
         return False
 
 
 def verify_receipt(path: Path, swarm_file: Path, as_json: bool) -> None:
     """Check the receipt in a file, and print its transfer. Raises `InvalidInput` if it is false."""
-    data = read_at_most(path, MAX_RECEIPT_BYTES)
+    data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
     with within(path):
         receipt = Receipt.decode(data)
     swarm = read_swarm(swarm_file)
@@ -174,3 +174,11 @@ def read_transfer(path: Path) -> Transfer | SignedTransfer:
         if not isinstance(fields, dict) or "body" not in fields:
             raise InvalidInput('it must be a JSON object with the key "body"')
         return parse_transfer(fields)
+
+
+def _undo_hex(data: bytes) -> bytes:
+    """Return the bytes of a file, which may be in the hexadecimal form of the socket."""
+    try:
+        return bytes.fromhex(data.decode())
+    except ValueError:
+        return data

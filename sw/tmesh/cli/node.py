@@ -1,5 +1,6 @@
 """`tmesh node`: set up, start and query one agent on a real network."""
 
+import contextlib
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -301,13 +302,17 @@ def amend(
     from tmesh.node.ledger.calls import warn_of_lost_coins
     from tmesh.node.members import Swarm
     from tmesh.support import checks
+    from tmesh.support.errors import InvalidInput
 
     proposal = Swarm.load(swarm)
     client = Client(folder, None if timeout is None else checks.positive("timeout", timeout))
     status = client.status()
     quorum = status["quorum"]
     for leaver in proposal.list_leavers() if "ledger" in status else ():
-        for warning in warn_of_lost_coins(leaver, client.ledger.balance(leaver.key)):
+        holdings = None
+        with contextlib.suppress(InvalidInput):
+            holdings = client.ledger.balance(leaver.key)
+        for warning in warn_of_lost_coins(leaver, holdings):
             print(escape_controls(f"warning: {warning}"), file=sys.stderr)
     if sys.stderr.isatty():
         print(

@@ -13,8 +13,11 @@ def describe_quorum(deciders: Deciders, reachable: int) -> dict[str, Any]:
     return {"quorum": needed, "reachable": reachable, "has_quorum": reachable >= needed}
 
 
-def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
-    """Return the likely reason why a certificate of `resource` is late, from a node's `status`."""
+def explain_wait(status: Mapping[str, Any], resource: str = "", otherwise: str = "") -> str:
+    """Return the likely reason why a certificate of `resource` is late, from a node's `status`.
+
+    If that shows no fault, the reason is `otherwise`, and by default a lack of evidence.
+    """
     teams = status.get("teams", {})
     prefix = max(filter(Slot(resource).name.startswith, teams), key=len, default="")
     health = teams.get(prefix, status)
@@ -26,4 +29,4 @@ def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
     misfits = status.get("multicast_differs", ())
     if not prefix and health["reachable"] - len(misfits) < health["quorum"]:
         return f"the setting `multicast` of agent {misfits[0]} differs from that of this node"
-    return f"a quorum is reachable, so {name_team(prefix)} may wait for more evidence"
+    return otherwise or f"a quorum is reachable, so {name_team(prefix)} may wait for more evidence"

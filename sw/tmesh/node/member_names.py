@@ -55,7 +55,12 @@ class MemberNames:
 
     def find_key(self, name: str, argument: str) -> bytes:
         """Return the public key of the member `name`. Errors start with the name `argument`."""
-        return bytes.fromhex(self._members[self.find_agent(name, argument)].key)
+        return self.keys[self.find_agent(name, argument)]
+
+    @functools.cached_property
+    def keys(self) -> list[bytes]:
+        """The members' public keys, by agent number."""
+        return [bytes.fromhex(member.key) for member in self._members]
 
     def number_links(self, links: Mapping[str, Any]) -> dict[str, Any]:
         """Return `links` by the neighbours' agent numbers. Digits always are such a number."""

@@ -383,7 +383,9 @@ class Node:
             raise InvalidInput("swarm: it does not replace the present one")
         if self._ledger is not None:
             for leaver in proposal.list_leavers():
-                holdings = await self._ledger.balance(leaver.key)
+                holdings = None
+                with contextlib.suppress(InvalidInput):
+                    holdings = await self._ledger.balance(leaver.key)
                 for warning in warn_of_lost_coins(leaver, holdings):
                     log.warning("%s", warning)
         with self._decisions.count_wait():
@@ -437,7 +439,8 @@ class Node:
         }
 
     def _explain_wait(self, team: str) -> str:
-        return explain_wait(self._host.describe_health() | self._host.describe_agent(), team)
+        status = self._host.describe_health() | self._host.describe_agent()
+        return explain_wait(status, team, otherwise="a member is slow, or has only just failed")
 
     def _choose_host(self) -> type[Host]:
         swarm = self._home.swarm

@@ -63,8 +63,8 @@ class MergedHistory:
     @property
     def digest(self) -> bytes:
         """A hash of the three classes and of the captured teams."""
-        classes = self.sound, self.pruned, self.unfounded, self.captured
-        return hash_bytes(cbor2.dumps([_DOMAIN, *map(sorted, classes)]))
+        classes = self.sound, self.pruned, self.unfounded
+        return hash_bytes(cbor2.dumps([_DOMAIN, *map(sorted, classes), sorted(self.captured)]))
 
     def list_parents(self, transfer_id: bytes) -> list[bytes]:
         """List the transfers of this history that made a transfer's inputs, each once."""

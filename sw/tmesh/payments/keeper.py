@@ -181,7 +181,8 @@ class Keeper(Mandate):
     def submit(self, entry: SignedTransfer, team: str) -> list[Broadcast]:
         """Have the ledger of `team` judge an entry. Raises `Refused` if the member cannot."""
         if team not in self.roster.teams:
-            raise Refused(Cause.UNKNOWN_TEAM, f"the transfer is for the team {team!r}")
+            known = self.roster.describe_teams()
+            raise Refused(Cause.UNKNOWN_TEAM, f"the transfer's `team` is {team!r}, and {known}")
         if entry.size > MAX_ENTRY_BYTES:
             raise Refused(Cause.TOO_LONG, f"it has {entry.size:,} of {MAX_ENTRY_BYTES:,} bytes")
         if team in self.replicas and (reason := self.replicas[team].halted):

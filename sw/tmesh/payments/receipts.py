@@ -108,7 +108,7 @@ class Receipt:
             if receipt.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except InvalidInput as error:
-            raise InvalidCertificate(f"no receipt: {error}") from None
+            raise InvalidCertificate(f"no receipt, or a damaged one: {error}") from None
         return receipt
 
     def verify(self, swarm: HasGeneses) -> None:

@@ -49,7 +49,7 @@ class Cause(enum.StrEnum):
 _MEANINGS = {
     Cause.MALFORMED: "the transfer or its proofs break the format",
     Cause.WRONG_TEAM: "another team keeps the transfer or one of its inputs",
-    Cause.UNKNOWN_TEAM: "an output names a team that cannot keep it",
+    Cause.UNKNOWN_TEAM: "the `team` of the transfer or of an output cannot keep it",
     Cause.ALREADY_COMMITTED: "the transfer has committed before",
     Cause.EXPIRED: "the ledger has passed the transfer's expiry",
     Cause.REPEATED_INPUT: "the transfer names an input twice",
@@ -70,6 +70,8 @@ _MEANINGS = {
     Cause.ID_REUSED: "an earlier call had this id, and other arguments",
 }
 
+_BAD_PROOFS = (Cause.FALSE_RECEIPT, Cause.UNSIGNED, Cause.UNBALANCED, Cause.FALSE_SIGNATURE)
+
 
 class Refused(TMeshError):
     """A transfer has not committed, for the reason `cause`.
@@ -87,7 +89,8 @@ class Refused(TMeshError):
     def __str__(self) -> str:
         parts = [f"{self.cause}: {self.cause.meaning}", self.detail]
         if self.may_commit:
-            parts.append("it may still commit if anybody lists it again")
+            needs = " with the right proofs" if self.cause in _BAD_PROOFS else ""
+            parts.append(f"it may still commit if anybody lists it again{needs}")
         return "; ".join(filter(None, parts))
 
 

@@ -1,6 +1,7 @@
 """What a swarm file tells a ledger: its teams, and who may sign their blocks in each generation."""
 
 import functools
+import reprlib
 from collections import defaultdict
 from collections.abc import Sequence
 
@@ -39,6 +40,12 @@ class SwarmRoster:
         """List the teams of the member with a public key: now, or `ever` since the ledger began."""
         geneses = self._memberships if ever else self._memberships[-1:]
         return sorted({team for teams in geneses for team in teams.get(key, ())})
+
+    def describe_teams(self) -> str:
+        """Tell a user which prefixes there are."""
+        if self.prefixes == [""]:
+            return "this swarm has no teams"
+        return f"the teams are {reprlib.repr(self.prefixes)[1:-1]}"
 
     def find_route(self, source: str, target: str) -> list[str]:
         """Return a shortest chain of teams that share members, or just the two ends without one."""

@@ -91,7 +91,8 @@ class Wallet:
             if team in sources and totals[team] >= order.amount:
                 break
         if totals.total() + busy < order.amount:
-            raise Refused(Cause.NO_FUNDS, f"it is {totals.total() + busy:,} {order.asset}")
+            balance = f"{totals.total() + busy:,} {order.asset}"
+            raise Refused(Cause.NO_FUNDS, f"it is {balance} of the issuer {order.issuer.hex()}")
         home = max(sources, key=totals.__getitem__)
         if totals[home] >= order.amount and len(free[home]) <= MAX_ENDS:
             payment = self._build_payment(order, home, free[home], waiting)
@@ -123,7 +124,7 @@ class Wallet:
                 teams, key=lambda team: len(roster.find_route(source, team)), default=source
             )
         elif target not in roster.teams:
-            raise Refused(Cause.UNKNOWN_TEAM, f"it is {target!r}")
+            raise Refused(Cause.UNKNOWN_TEAM, f"it is {target!r}, and {roster.describe_teams()}")
         elif teams and target not in teams:
             raise Refused(Cause.UNKNOWN_TEAM, f"the payee's node keeps no ledger of {target!r}")
         return Output(order.issuer, order.asset, order.amount, order.payee, target)

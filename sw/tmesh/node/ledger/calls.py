@@ -123,7 +123,7 @@ class Ledger:
             return await self._payer.pay(order, call_id)
 
     async def balance(self, owner: KeyName | None = None) -> list[Holding]:
-        """Return the total of each asset in each team, for the node or for another `owner`."""
+        """Return the total of each asset in each team, of the node or an `owner`; see `coins`."""
         return sum_coins(await self.coins(owner))
 
     async def coins(self, owner: KeyName | None = None) -> list[Coin]:
@@ -135,6 +135,9 @@ class Ledger:
         if owner is None:
             owner = self.key
         key = b"" if owner in (b"", "") else find_key("owner", owner, self._members)
+        teams = self._keeper.roster.list_teams(key)
+        if key != self.key and teams and set(teams).isdisjoint(self._keeper.teams):
+            raise InvalidInput("owner: it shares no team with this node, so ask its own node")
         self._check_running()
         await self._service.catch_up()
         self._check_running()
@@ -229,8 +232,10 @@ def sum_coins(coins: Iterable[Coin]) -> list[Holding]:
     return [Holding(*asset, amount) for asset, amount in sorted(totals.items())]
 
 
-def warn_of_lost_coins(leaver: Member, holdings: Iterable[Holding]) -> list[str]:
-    """Return a warning for each of the `holdings` of a member that a proposal removes."""
+def warn_of_lost_coins(leaver: Member, holdings: Iterable[Holding] | None) -> list[str]:
+    """Warn of each of the `holdings` of a member that a proposal removes; None means unknown."""
+    if holdings is None:
+        return [f"the departing member {leaver.address} may own coins in teams without this node"]
     return [
         f"the departing member {leaver.address} owns {holding.amount:,} {holding.asset} of "
         f"{holding.issuer.hex()}, which only its key can spend; pay them on first, or keep the key"

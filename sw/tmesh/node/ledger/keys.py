@@ -1,5 +1,6 @@
 """The names by which users mean an owner or an issuer."""
 
+import operator
 import re
 from typing import TypeAlias
 
@@ -15,6 +16,7 @@ from tmesh.support.errors import InvalidInput
 KeyName: TypeAlias = int | str | bytes
 
 _HEX_KEY = re.compile(f"[0-9a-fA-F]{{{2 * KEY_BYTES}}}")
+_LONG_HEX = re.compile(f"[0-9a-fA-F]{{{KEY_BYTES + 1},}}")
 
 
 def find_key(argument: str, name: KeyName, members: MemberNames) -> bytes:
@@ -23,14 +25,19 @@ def find_key(argument: str, name: KeyName, members: MemberNames) -> bytes:
         name = bytes.fromhex(name)
     if isinstance(name, bytes):
         return octets(argument, name, KEY_BYTES)
+    if isinstance(name, str) and _LONG_HEX.fullmatch(name):
+        raise InvalidInput(f"{argument}: a key has {2 * KEY_BYTES} digits, not {len(name)}")
     if not isinstance(name, str):
         name = str(checks.integer(argument, name, 0))
     return members.find_key(name, argument)
 
 
 def find_payee(name: KeyName, members: MemberNames) -> bytes:
-    """Return a payee's key, unless nobody or everybody could sign for it."""
+    """Return a payee's key, unless it looks mistyped, or anybody could sign for it."""
     key = find_key("to", name, members)
+    for agent, known in enumerate(members.keys):
+        if key != known and sum(map(operator.eq, key, known)) > KEY_BYTES // 2:
+            raise InvalidInput(f"to: it is almost the key of agent {agent}; check it for a typo")
     if reason := flaw(key):
-        raise InvalidInput(f"to: the key {key.hex()} {reason}; check it for a typing error")
+        raise InvalidInput(f"to: the key {key.hex()} {reason}; check it for a typo")
     return key

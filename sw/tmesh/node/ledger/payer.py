@@ -127,8 +127,7 @@ class Payer:
             return order
         issuers = self._service.file.list_own_issuers(order.asset)
         if len(issuers) > 1:
-            keys = " or ".join(issuer.hex() for issuer in issuers[:2])
-            raise Refused(Cause.AMBIGUOUS_ASSET, f"name its issuer, such as {keys}")
+            raise Refused(Cause.AMBIGUOUS_ASSET, "give the `issuer`, as the balance shows it")
         if not issuers:
             raise Refused(Cause.NO_FUNDS, f"it is 0 {order.asset}")
         return order._replace(issuer=issuers[0])

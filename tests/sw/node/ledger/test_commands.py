@@ -66,7 +66,14 @@ def test_the_commands_issue_pay_and_verify(shell):
         ]
         assert shell("ledger balance swarm/1 --owner 0").out == "70 credit of agent 0\n"
         refusal = shell("ledger pay swarm/0 71 credit --to 1 --receipt no.receipt", status=1)
-        assert refusal == ("", "tmesh: no-funds: the balance is too low; it is 70 credit\n")
+        assert refusal.out == ""
+        assert refusal.err.startswith("tmesh: no-funds: the balance is too low; it is 70 credit")
+        refusal = shell("ledger pay swarm/0 1 gold --to 1 --json", status=1)
+        assert json.loads(refusal.out)["cause"] == "no-funds"
+        key = swarm.members[1].key
+        typo = f"{int(key, 16) ^ 1:064x}"
+        assert "key of agent 1" in shell(f"ledger pay swarm/0 1 credit --to {typo}", status=2).err
+        assert "not 63" in shell(f"ledger pay swarm/0 1 credit --to {key[1:]}", status=2).err
         assert "id-reused" in shell(pay.replace("30", "31"), status=1).err
         assert "to: no member" in shell("ledger pay swarm/0 1 credit --to 9", status=2).err
         leaver = swarm.members[2].address
@@ -82,6 +89,8 @@ def test_the_commands_issue_pay_and_verify(shell):
     assert shell(verify).out == f"{line}3 members signed it\n"
     assert json.loads(shell(f"{verify} --json").out)["transfer"]["outputs"][0]["amount"] == 30
     receipt = Path("pay.receipt").read_bytes()
+    Path("pay.receipt").write_text(receipt.hex() + "\n")
+    assert shell(verify).out.startswith(line)
     Path("pay.receipt").write_bytes(receipt.replace(b"credit", b"dollar"))
     assert "it is false" in shell(verify, status=2).err
     Path("pay.receipt").write_bytes(receipt[:-1])
@@ -177,7 +186,8 @@ def test_only_the_option_adds_the_rule_to_a_swarm_file(shell):
     cards = [str(folder / "member.json") for folder in make_folders(Path(), 2)]
     shell("genesis", *cards)
     assert "ledger" not in Path("swarm.json").read_text()
-    shell("genesis --replaces swarm.json --ledger --output next.json")
+    notes = shell("genesis --replaces swarm.json --ledger --output next.json").err
+    assert "ledger on for good, and changes the arithmetic from 1 to 5" in notes
     rules = Swarm.load("next.json").sections
     assert (rules.ledger, rules.arithmetic) == (True, 5)
     assert "needs the protocol" in shell("genesis --ledger --protocol rounds", *cards, status=2).err

@@ -8,7 +8,7 @@ import pytest
 from tests.sw.node.handover.test_handover import change_members
 from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
 from tests.sw.node.swarms import Air, simulated, split
-from tmesh import merge
+from tmesh import InvalidInput, merge
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.storage.ledger_file import LedgerFile
@@ -118,7 +118,9 @@ async def test_after_a_new_cover_an_owner_spends_its_coins_in_its_old_team(tmp_p
 async def test_a_team_without_a_quorum_freezes_only_its_own_coins(tmp_path):
     folders = make_teams(tmp_path, "all", a=range(4), b=range(4, 8))
     async with running(folders[:6]) as nodes:
-        await nodes[0].ledger.issue(100, "credit")
+        await nodes[0].ledger.issue(100, "credit", to=4)
+        with pytest.raises(InvalidInput, match="shares no team"):
+            await nodes[0].ledger.balance(4)
         with pytest.raises(MayStillCommit, match="2 members of the team b/ are reachable"):
             await nodes[4].ledger.issue(100, "credit", timeout=10)
 
