@@ -45,18 +45,15 @@ class _Cost(NamedTuple):
 def build_scenario(agents: int, teams: dict[str, Any] | None, **payments: Any) -> Scenario:
     """Return a scenario of payments on 802.11 with aggregate votes, and without liars."""
     payments = {"load": LOAD, "duration": DURATION, "crossing": 0.1, "coins": 2} | payments
-    return Scenario(
-        agents=agents,
-        device="model",
-        config=CONFIG,
-        channel="802.11",
-        topology={"radius": compute_radius(agents, DEGREE)},
-        rules={"aggregate": True, "hashed_proposals": True},
-        stand_in=True,
-        teams=teams,
-        payments=payments,
-        seconds=payments["duration"] + _PATIENCE,
-    )
+    keys: dict[str, Any] = {
+        "channel": "802.11",
+        "topology": {"radius": compute_radius(agents, DEGREE)},
+        "rules": {"aggregate": True, "hashed_proposals": True},
+        "teams": teams,
+        "payments": payments,
+        "seconds": payments["duration"] + _PATIENCE,
+    }
+    return Scenario(agents=agents, device="model", config=CONFIG, stand_in=True, **keys)
 
 
 def measure_payments(agents: int, seeds: Sequence[int], device: Device) -> Iterator[Row]:

@@ -79,7 +79,9 @@ def test_a_campaign_varies_the_load_the_liars_and_the_split(capsys):
     Path("study.toml").write_text(
         'scenario = "ledger"\nseeds = 1\n[vary]\npayments.load = [1, 3]\npayments.duration = [1]\n'
         "payments.double_spends = [0]\n"
-        'byzantine.evidence = [1]\n"partitions.0" = [{ start = 0, end = 1, groups = [[0]] }]\n'
+        "byzantine.evidence = [1]\n"
+        # No team keeps a quorum, so no payment expires while its payer is cut off.
+        '"partitions.0" = [{ start = 0, end = 1, groups = [[0, 2, 4, 6, 8, 10]] }]\n'
     )
     assert not main(["campaign", "study.toml", "--workers", "1", "--picture", "study.svg"])
     text, notes = capsys.readouterr()

@@ -216,3 +216,11 @@ def test_a_table_with_the_name_of_the_old_key_ledger_is_refused():
 def test_keys_without_effect_are_named():
     scenario = vary(majority=1, teams__spread=False)
     assert find_unused_settings(scenario).keys() == {"majority", "teams.spread"}
+
+
+def test_the_payment_of_a_payer_that_is_cut_off_expires_while_its_team_goes_on():
+    split = {"start": 0, "end": 2, "groups": [[0]]}
+    payments = {"duration": 2, "load": 10, "coins": 5}
+    result = tmesh.run(vary(agents=5, rules={}, teams=None, partitions=[split], payments=payments))
+    audit(result)
+    assert {(each.agent, each.cause) for each in result.requests if each.cause} == {(0, "expired")}
