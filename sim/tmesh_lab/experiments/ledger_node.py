@@ -24,6 +24,7 @@ Call = Callable[[], Awaitable[object]]
 
 _COIN = 10**6
 _CHOICE = {"east": 0.7, "west": 0.3}
+_NUMBERS = itertools.count()
 
 
 async def serve(folder: str, has_judge: bool) -> None:
@@ -57,7 +58,10 @@ async def _prepare_lanes(node: tmesh.Node, order: dict[str, Any]) -> list[list[C
     """Return lists of calls. The lists run side by side, and the calls of each in turn."""
     lanes, length = range(order["lanes"]), order["length"]
     if order["work"] == "choice":
-        return [[partial(node.decide, "choice", _CHOICE, n) for n in range(length)] for _ in lanes]
+        return [
+            [partial(node.decide, "choice", _CHOICE, next(_NUMBERS)) for _ in range(length)]
+            for _ in lanes
+        ]
     if order["work"] == "transaction":
         evidence = tmesh.Transaction("pay", 1)
         return [

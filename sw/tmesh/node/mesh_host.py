@@ -195,7 +195,9 @@ class MeshHost(Host):
                 self._hear_member(station, subject, body)
         elif subject == Subject.CATCH_UP:
             self._work_off(station, self._answer_catch_up(station, body))
-        elif subject == Subject.LEDGER and self.ledger is not None:
+        elif subject == Subject.LEDGER:
+            if self.ledger is None:
+                raise InvalidInput("message: it is about a ledger, which this swarm lacks")
             self._work_off(station, self.ledger.receive(station, body))
         elif subject == Subject.PULSE:
             self._hear_pulse(station, body)

@@ -219,7 +219,6 @@ tmesh.core.golden.reference → tmesh.legacy.resident.floats: meet meet_in_order
 tmesh.core.golden.sweeps → tmesh.legacy.sweeps.unit_model: pack_qubits unpack_qubits
 tmesh.core.isa.commands: Stream=BodyKind
 tmesh.core.tensor.matrices → tmesh.core.devices.interface: CoreDevice=Device device_info
-tmesh.core.tensor.matrices → tmesh.core.tensor.host: FEW_MATRICES
 tmesh.core.tuned.lanes → tmesh.core.compiler.helpers: allocate_aligned copy_aligned
 tmesh.core.tuned.lanes → tmesh.legacy.adapters: INTEGERS
 tmesh.core.tuned.matrices → tmesh.core.tensor.tuned.screening: MARGIN

@@ -79,7 +79,7 @@ async def test_no_subject_makes_a_node_decode_more_fields_than_an_honest_message
         decoded.append(count_fields(value := loads(*arguments, **options)))
         return value
 
-    async with running(make_swarm(tmp_path)[:1]) as (node,):
+    async with running(make_swarm(tmp_path, ledger=subject == Subject.LEDGER)[:1]) as (node,):
         with mock.patch("cbor2.loads", note_decoded):
             deliver(node, subject, body)
         assert (node.status()["refused"], sum(decoded) < 20) == (1, True)
