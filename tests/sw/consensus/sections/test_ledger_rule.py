@@ -1,0 +1,34 @@
+"""The swarm's rule `ledger`."""
+
+import pytest
+
+from tmesh.consensus.genesis import Genesis, SectionRules, Team
+from tmesh.consensus.wire import KeySet
+from tmesh.support.errors import InvalidInput
+
+ON = SectionRules(ledger=True)
+OFF = SectionRules()
+
+
+def test_only_a_genesis_with_the_rule_names_it():
+    keys, _ = KeySet.simulated(4, seed=0)
+    geneses = [Genesis(keys, 1, sections=rules) for rules in (ON, OFF, None)]
+    assert [genesis.has_ledger for genesis in geneses] == [True, False, False]
+    assert [b"ledger" in genesis.encoded for genesis in geneses] == [True, False, False]
+
+
+def test_the_rule_can_be_turned_on_but_not_off():
+    for present, successor in ((OFF, OFF), (OFF, ON), (ON, ON)):
+        present.check_successor(successor)
+    with pytest.raises(InvalidInput, match=r"\Aledger: a swarm keeps its ledger for good\Z"):
+        ON.check_successor(OFF)
+
+
+def test_only_a_ledger_limits_a_prefix_to_255_bytes():
+    def check_prefix(prefix, ledger):
+        SectionRules(teams=[Team(prefix=prefix, agents=[0])], ledger=ledger).check_members(1)
+
+    check_prefix("a" * 255, ledger=True)
+    check_prefix("ä" * 128, ledger=False)
+    with pytest.raises(InvalidInput, match=r"\Ateams: with a ledger, .* at most 255 bytes\Z"):
+        check_prefix("ä" * 128, ledger=True)
