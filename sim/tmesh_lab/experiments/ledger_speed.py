@@ -32,6 +32,9 @@ _FULL = 112
 #: The seconds in which new nodes greet each other.
 _GREETING = 1.5
 
+#: The seconds for which signature checks are sampled on an idle core.
+_IDLE_SAMPLING = 1.5
+
 #: The samples of a signature check take about a hundredth of the core.
 _SAMPLE_PERIOD = 0.1
 _SAMPLE_CHECKS = 4
@@ -89,7 +92,7 @@ def measure_ledger(blocks: int, baseline: Path | None) -> Iterator[Row]:
             rate = etcd.measure_rate(NODES, next(ports), leave_core)
             yield _EMPTY_ROW | {"case": "etcd, writes", "a second": rate}
         with _sample_signature_checks() as checks:
-            time.sleep(_GREETING)
+            time.sleep(_IDLE_SAMPLING)
         check = statistics.mean(checks)
         yield _EMPTY_ROW | {
             "case": "signature checks",

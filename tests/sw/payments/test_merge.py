@@ -21,8 +21,8 @@ def check_merge(history):
     certificates = history.list_certificates()
     merged = merge_certificates(certificates, history.roster)
     classes = merged.sound, merged.pruned, merged.unfounded
-    found = Findings(*classes, set(merged.captured), merged.culprits, merged.unlisted)
-    assert found == predict_findings(history)
+    findings = Findings(*classes, set(merged.captured), merged.culprits, merged.unlisted)
+    assert findings == predict_findings(history)
     assert merged.ignored == len(set(history.junk))
     assert merged.captured.keys() <= history.captured
     assert merged.culprits <= history.liars
