@@ -18,13 +18,12 @@
     ├── LinkError (ConnectionError)     a board that is gone or does not answer
     │   ├── TakenOver                   a board that another host now uses
     │   └── WrongWordSize               a board whose words are not those of the configuration
-    ├── Refused                         a transfer that has not committed; see `tmesh.payments`
-    ├── MayStillCommit (TimeoutError)   a call of the ledger that has ended without a verdict
     ├── SimulationError (RuntimeError)  a simulation that stops making progress
     └── ToolError (RuntimeError)        a compiler, simulator or synthesis tool that fails
 
 Most also derive from the built-in exception in parentheses, so code that knows only that one still
-works. Any other exception is a bug in T-MESH.
+works. The ledger's `tmesh.payments.Refused` and `tmesh.payments.MayStillCommit` are further
+subclasses of `TMeshError`. Any other exception is a bug in T-MESH.
 """
 
 
