@@ -52,14 +52,15 @@ def find_asap7() -> Path | None:
 def find_cell(kind: str) -> CellType:
     """Return the standard cell or macro `kind` of SG13G2 or ASAP7, at the typical corner."""
     path = liberty(name=kind) if kind.startswith("RM_") else liberty()
-    cells = _read_cells(path if "ASAP7" not in kind else find_asap7())
+    cells = read_cells(path if "ASAP7" not in kind else find_asap7())
     if kind not in cells:
         raise NotSupported(f"the libraries in PDK_ROOT have no cell {kind}")
     return cells[kind]
 
 
 @functools.cache
-def _read_cells(path: Path) -> dict[str, CellType]:
+def read_cells(path: Path) -> dict[str, CellType]:
+    """Return the cells of the Liberty file `path`, by name."""
     stack: list[dict[str, Any]] = [{}]
     text = re.sub(r"/\*.*?\*/", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
     for key, arguments, opens, value in _STATEMENT.findall(text):

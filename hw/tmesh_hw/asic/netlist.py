@@ -19,12 +19,13 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.support.files import cache_folder, replacing
 from tmesh_hw import yosys
 from tmesh_hw.asic.library import find_cell
+from tmesh_hw.asic.mapping import ASAP7_CELLS, SG13G2_CELLS, map_to_library
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP, to_rtlil
 from tmesh_hw.vendor import Sg13g2
 from tmesh_hw.vendor.clock_gates import insert_gates
-from tmesh_hw.vendor.sg13g2 import CLOCK_GATE, MAP, SRAM, liberty
+from tmesh_hw.vendor.sg13g2 import MAP, SRAM, liberty
 
 
 class StandardCell(NamedTuple):
@@ -109,6 +110,17 @@ class Netlist:
                 clocks.update(pins[pin] for pin in pins.keys() & {"GCLK", "X", "Y"})
         return clocks
 
+    def buffer_copies(self, buffer: str, output: str) -> "Netlist":
+        """Drive each copy of a port's bit by a cell `buffer`, whose output pin is `output`.
+
+        The Verilog then has no ``assign``, which a layout cannot build.
+        """
+        buffers = {
+            f"copy{number}": StandardCell(buffer, {"A": net, output: bit})
+            for number, (bit, net) in enumerate(self.copies.items())
+        }
+        return Netlist(self.ports, {**self.cells, **buffers})
+
     @cached_property
     def verilog(self) -> str:
         """The netlist as structural Verilog, for OpenSTA and for LibreLane."""
@@ -141,17 +153,10 @@ def synthesise(component: wiring.Component, *, compares: bool = False) -> str:
 
 def map_cells(rtlil: str, asap7: Path | None = None) -> str:
     """Map the result of `synthesise` to the cells of SG13G2, or to those in the file `asap7`."""
-    mapping = Sg13g2().passes()[len(Sg13g2.synthesis) :]
     if asap7:
-        gate = rf"cell \\{CLOCK_GATE}( .*\n.*\n    connect \\)GATE"
-        rtlil = re.sub(gate, r"cell \\ICGx1_ASAP7_75t_R\1SE 1'0\n    connect \\ENA", rtlil)
-        mapping = (
-            f"read_liberty -lib {asap7}; dfflibmap -liberty {asap7}",
-            f"abc -liberty {asap7} -script {MAP};topo;buffer,-p;upsize;dnsize",
-            "hilomap -singleton -hicell TIEHIx1_ASAP7_75t_R H -locell TIELOx1_ASAP7_75t_R L",
-        )
-    tidy = f"opt_clean -purge; select {TOP}"
-    return yosys.run(rtlil, Sg13g2.synthesis[0], "simplemap t:$ne", *mapping, tidy, _WRITE)
+        script = f"{MAP};topo;buffer,-p;upsize;dnsize"
+        return map_to_library(rtlil, ASAP7_CELLS, asap7, script, _WRITE)
+    return map_to_library(rtlil, SG13G2_CELLS, liberty(), MAP, _WRITE, is_driven=False)
 
 
 def gates(component: wiring.Component) -> str:
@@ -181,18 +186,25 @@ def read(rtlil: str) -> Netlist:
 
     A buffer is added between the clock port and the cells that it clocks.
     """
-    module = json.loads(yosys.run(rtlil, "write_json {out}"))["modules"][TOP]
+    netlist = parse_json(yosys.run(rtlil, "write_json {out}"), clock="clock")
+    buffer, output = ("BUFx2_ASAP7_75t_R", "Y") if "_ASAP7_" in rtlil else ("sg13g2_buf_4", "X")
+    root = StandardCell(buffer, {"A": "aclk", output: "clock"})
+    return dataclasses.replace(netlist, cells={"clock_root": root, **netlist.cells})
+
+
+def parse_json(text: str, clock: str = "aclk") -> Netlist:
+    """Convert Yosys's JSON into a `Netlist`, whose cells take their clock from the net `clock`."""
+    module = json.loads(text)["modules"][TOP]
     names = dict[int, str]()
     for bit, name in _name_bits(module["ports"]):
         names.setdefault(bit, name)
     copies = {name: names[bit] for bit, name in _name_bits(module["ports"]) if names[bit] != name}
-    names[module["ports"]["aclk"]["bits"][0]] = "clock"
-    buffer, output = ("BUFx2_ASAP7_75t_R", "Y") if "_ASAP7_" in rtlil else ("sg13g2_buf_4", "X")
-    cells = {"clock_root": StandardCell(buffer, {"A": "aclk", output: "clock"})}
-    for path, cell in module["cells"].items():
+    names[module["ports"]["aclk"]["bits"][0]] = clock
+    cells = {}
+    for number, (path, cell) in enumerate(module["cells"].items(), 1):
         buses = {pin: {"bits": bits} for pin, bits in cell["connections"].items()}
         pins = {pin: names.get(bit, f"n{bit}") for bit, pin in _name_bits(buses)}
-        cells[f"c{len(cells)}"] = StandardCell(cell["type"], pins, "" if path[0] == "$" else path)
+        cells[f"c{number}"] = StandardCell(cell["type"], pins, "" if path[0] == "$" else path)
     ports = {name: (port["direction"], len(port["bits"])) for name, port in module["ports"].items()}
     return Netlist(ports, cells, copies)
 

@@ -18,6 +18,7 @@ from tmesh.support.files import check_writable, write_text
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import buffered
 from tmesh_hw.asic.library import find_cell
+from tmesh_hw.asic.mapping import SG13G2_CELLS
 from tmesh_hw.asic.netlist import Netlist, gates, map_engine, read
 from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.picture import draw
@@ -97,6 +98,7 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
         }
         if isinstance(made, CoreConfig) or SRAM in (text := verilog(made, module, Sg13g2())):
             netlist = map_engine(made) if isinstance(made, CoreConfig) else read(gates(made))
+            netlist = netlist.buffer_copies(*SG13G2_CELLS.buffer)
             text = netlist.verilog.replace(f"module {TOP} ", f"module {module} ", 1)
             settings |= _describe_macros(netlist)
             write_text(job / _POWER.name, _POWER.read_text(encoding="utf-8"))

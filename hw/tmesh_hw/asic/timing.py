@@ -85,6 +85,10 @@ def analyse(
             described = map(_wire, netlist.nets, lengths.tolist())
             wires.write_text(_HEAD.format(TOP) + "".join(described), encoding="utf-8")
             commands += ["set_propagated_clock aclk", f"read_spef {wires}"]
+        else:
+            # An ideal clock has no pessimism to remove. Debian's OpenSTA would still credit a path
+            # with the delay of a clock gate that its two registers share.
+            commands.append("set sta_crpr_enabled 0")
         commands += [
             "report_worst_slack -digits 4",
             "report_checks -path_delay min -slack_max 0 -group_count 1000000 -format end -digits 4",
