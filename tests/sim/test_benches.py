@@ -31,6 +31,7 @@ SOME = [
     for name, f, lanes in BENCHES
     if (f, lanes) == (16 if name.startswith(("tensor_", "matrix_")) else 14, LANES.get(name, 1))
     and name != "core"
+    and (name, f, lanes) not in runner.FORMS
 ]
 
 
@@ -58,14 +59,27 @@ def test_a_solver_of_a_chosen_size_passes_its_bench(bench, tmp_path: Path) -> No
     run(*bench, tmp_path, transactions=0, seed=sum(bench[1:]))
 
 
+#: The further exports that CI checks: the step has all arithmetic for standard cells.
+FORMS_IN_CI = ("tensor_step_cells", 16, 1), ("tensor_trace_cells", 16, 1), ("tensor_lanes", 16, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.long_cases(bench=[bench for bench in runner.FORMS if bench not in FORMS_IN_CI])
+@pytest.mark.parametrize("bench", runner.FORMS, ids=str)
+def test_a_form_for_standard_cells_or_with_lanes_passes_its_bench(bench, tmp_path: Path) -> None:
+    run(*bench, tmp_path, transactions=0, seed=sum(bench[1:]))
+
+
 def test_a_word_selects_benches() -> None:
     assert {name for name, *_ in runner.select_benches("jacobi_")} == {
         "jacobi_2",
         "jacobi_4",
         "compact_jacobi_4",
+        "tensor_jacobi_cells",
     }
     assert {name for name, *_ in runner.select_benches("kronecker")} == {
         "tensor_kronecker",
+        "tensor_kronecker_cells",
         "kronecker",
         "entrywise_kronecker",
     }

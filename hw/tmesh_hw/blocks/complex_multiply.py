@@ -50,6 +50,10 @@ class ComplexMultiply(wiring.Component):
         """Return the exact product of complex integers; `a`, `b` and the result are (..., 2)."""
         return fixed.complex_multiply(a, b, conjugate)
 
+    def count_in_flight(self, platform: Any) -> int:
+        """Return the most operands whose results have not left: one for each stage."""
+        return self.latency
+
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         advance = Signal()

@@ -111,6 +111,7 @@ class Packets(wiring.Component):
        an output field that is high if a further result of the same operand follows.
        A block that `is_wide` gets a faster handshake. It must hold far fewer than `IN_PROGRESS`
        operands, give one result for each, and take more than four cycles for that.
+       Its method ``count_in_flight(platform)`` may tell the most operands that it holds.
     beat: bits of a beat, or 0 for a whole operand or result in one beat.
     flag_word: send the flags in an extra word after the numbers, instead of in `user`.
 
@@ -204,7 +205,10 @@ class Packets(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.component = self.component
-        m.submodules.notes = notes = SyncFIFOBuffered(width=_NOTE.size, depth=IN_PROGRESS)
+        depth = IN_PROGRESS
+        if vendor_of(platform).pays_per_register and hasattr(self.component, "count_in_flight"):
+            depth = self.component.count_in_flight(platform) + self.MIN_WAIT
+        m.submodules.notes = notes = SyncFIFOBuffered(width=_NOTE.size, depth=depth)
         is_wide = getattr(self.component, "is_wide", False)
         is_tuned = is_wide and vendor_of(platform).tunes_handshakes
         self._gather(m, notes, is_tuned)

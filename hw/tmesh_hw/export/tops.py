@@ -8,6 +8,7 @@ from amaranth.lib import wiring
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.blocks import Queue
+from tmesh_hw.blocks.register_queue import make_queue
 from tmesh_hw.export.packets import Packets
 from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.layouts import struct
@@ -107,8 +108,8 @@ class AxiStreamTop(StreamTop):
         m = Module()
         reset = add_axi_reset(m, self.aclk, self.aresetn)
         m.submodules.core = component = self.component
-        m.submodules.into = into = Queue(component.i.payload.shape(), depth=4)
-        m.submodules.out_of = out_of = Queue(component.o.payload.shape(), depth=4)
+        m.submodules.into = into = _make_port_queue(component.i.payload.shape(), platform)
+        m.submodules.out_of = out_of = _make_port_queue(component.o.payload.shape(), platform)
         m.d.comb += [
             component.i.payload.eq(into.o.payload),
             component.i.valid.eq(into.o.valid),
@@ -127,17 +128,17 @@ class AxiStreamTop(StreamTop):
         if "keep" in o:
             m.d.comb += o["keep"].eq(-1)
         if "i_u" in self.streams:
-            self._queue_operator(m, into)
+            self._queue_operator(m, platform, into)
         return m
 
-    def _queue_operator(self, m: Module, operands: Queue) -> None:
+    def _queue_operator(self, m: Module, platform: Any, operands: Queue) -> None:
         """Queue the beats of U in lockstep with the `operands`, so that neither overtakes.
 
         A beat on either port takes an entry of both queues, which notes the ports that had one.
         """
         component, i, u = self.component, self.streams["i"], self.streams["i_u"]
         entry = struct(has_operand=1, has_beat=1, beat=component.i_u.payload.shape())
-        m.submodules.into_u = queue = Queue(entry, depth=operands.depth)
+        m.submodules.into_u = queue = _make_port_queue(entry, platform)
         head = queue.o.payload
         m.d.comb += [
             queue.i.payload.eq(Cat(i["valid"], u["valid"], u["payload"])),
@@ -149,3 +150,8 @@ class AxiStreamTop(StreamTop):
             component.i_u.valid.eq(queue.o.valid & queue.o.ready & head.has_beat),
             component.i_u.payload.eq(head.beat),
         ]
+
+
+def _make_port_queue(shape: Any, platform: Any) -> Any:
+    """Return the shortest queue that passes a beat in each cycle."""
+    return make_queue(shape, platform, depth=4, needed=2)

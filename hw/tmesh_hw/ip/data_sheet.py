@@ -23,11 +23,13 @@ from tmesh_hw.export.packets import WORD, Number
 from tmesh_hw.export.tops import AxiStreamTop
 from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.ip.pace import pace
+from tmesh_hw.ip.patient import PatientBlock
 from tmesh_hw.ip.routed import describe_routing
 from tmesh_hw.ip.sized_sheet import list_sheet_values
 from tmesh_hw.ip.tensor import TensorJacobiBlock, TensorStepBlock
 from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.matrix import TwoBodyDatapath
+from tmesh_hw.vendor import StandardCells
 
 _SHEETS = Path(__file__).with_name("sheets")
 
@@ -109,7 +111,8 @@ def _list_values(component: Component) -> dict[str, Any]:
             f = component.config.f
             return {"f": f, "evolve_error": round_up(bounds.evolve(1, f))}
         case TensorStepBlock():
-            return {"evolve_error": round_up(bounds.evolve(1, FRACTION))}
+            error = round_up(bounds.evolve(1, FRACTION))
+            return {"evolve_error": error, "on_lanes": _describe_lanes(component.lanes)}
         case Cordic(format=words):
             errors = {
                 "rotation_error": bounds.CORDIC_ROTATION,
@@ -137,6 +140,13 @@ def _list_values(component: Component) -> dict[str, Any]:
             return {}
 
 
+def _describe_lanes(lanes: int) -> str:
+    """Return the section that ends the sheet of a step with several `lanes`."""
+    if lanes == 1:
+        return ""
+    return "\n\n" + Template(read_part("lanes")).substitute(lanes=lanes)
+
+
 def _list_bounds(size: int) -> dict[int, tuple[float, ...]]:
     limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY
     return {n: tuple(limit[n] for limit in limits) for n in sorted({2, size})}
@@ -151,13 +161,13 @@ def describe_block(packets: Packets, vendor: str = "portable") -> Iterator[str]:
     if any(number.name == "carry" for number in packets.numbers["i"]):
         yield "\nThe operand's `carry` passes unchanged to its result."
     yield "\n## Packets\n"
-    yield from _describe_pace(packets)
+    yield from _describe_pace(packets, vendor)
     yield from _list_words(packets)
     yield from _describe_framing(packets)
     yield describe_routing(packets, vendor)
 
 
-def _describe_pace(packets: Packets) -> Iterator[str]:
+def _describe_pace(packets: Packets, vendor: str) -> Iterator[str]:
     beats = packets.beats
     yield f"The number of beats is {beats['i']} for an operand, and {beats['o']} for a result."
     if isinstance(packets, WordPackets):
@@ -167,6 +177,11 @@ def _describe_pace(packets: Packets) -> Iterator[str]:
         return
     interval, latency, operands = pace(packets.component)
     interval = max(interval, operands * beats["i"], beats["o"])
+    if vendor == StandardCells.name and isinstance(packets.component, PatientBlock):
+        saved = latency - packets.component.count_latency(StandardCells())
+        latency -= saved
+        if saved:
+            yield f"Sums in carry-save form make this form {saved} clocks shorter than the others."
     if operands > 1:
         yield f"The following times are for an operation of {operands} operands."
     yield (

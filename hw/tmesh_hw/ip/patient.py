@@ -7,6 +7,7 @@ from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
+from tmesh_hw.blocks.register_queue import make_queue
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor import TensorJacobi
@@ -38,21 +39,37 @@ class PatientBlock(wiring.Component):
         o = stream.Signature(result or block.o.payload.shape())
         super().__init__({"i": In(i), "o": Out(o), **ports})
 
+    def count_latency(self, platform: Any) -> int:
+        """Return the latency with the arithmetic of the vendor of `platform`."""
+        if hasattr(self.block, "count_latency"):
+            return self.block.count_latency(platform) + Queue.latency
+        return self.latency
+
+    def count_in_flight(self, platform: Any) -> int:
+        """Return the most operands whose results have not left. The full rate needs them all."""
+        needed = (self.count_latency(platform) + self.is_wide) // self.interval + 1
+        return needed if vendor_of(platform).pays_per_register else self._depth - 2
+
+    @property
+    def _depth(self) -> int:
+        """The entries of the results' `Queue` in an FPGA. It stops two entries early."""
+        return 1 << (self.latency // self.interval + 2).bit_length()
+
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.block = block = self.block
-        # The full rate needs a credit for each result in flight. A `Queue` stops two entries early.
-        depth = 1 << (self.latency // self.interval + 2).bit_length()
-        m.submodules.results = results = Queue(self.o.payload.shape(), depth=depth)
+        credits = self.count_in_flight(platform)
+        results = make_queue(self.o.payload.shape(), platform, depth=self._depth, needed=credits)
+        m.submodules.results = results
         wiring.connect(m, results.o, wiring.flipped(self.o))
-        owed, takes = Signal(range(depth)), block.i.valid
+        owed, takes = Signal(range(credits + 1)), block.i.valid
         m.d.sync += owed.eq(owed + takes - (self.o.valid & self.o.ready))
         since = delay_pulse(m, takes, block.interval)
         if self.is_wide and vendor_of(platform).tunes_handshakes:
             # `owed` counts an operand a cycle late, but the interval blocks that cycle anyway.
-            m.d.sync += self.i.ready.eq((owed < depth - 2) & ~since[: block.interval - 1].any())
+            m.d.sync += self.i.ready.eq((owed < credits) & ~since[: block.interval - 1].any())
         else:
-            m.d.comb += self.i.ready.eq((owed < depth - 2) & ~since[1 : block.interval].any())
+            m.d.comb += self.i.ready.eq((owed < credits) & ~since[1 : block.interval].any())
         m.d.comb += [
             takes.eq(self.i.valid & self.i.ready),
             block.i.payload.eq(self.i.payload),

@@ -10,12 +10,19 @@ from typing import Any
 
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
-from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock, TensorStepBlock
 from tmesh_hw.ip.word_solver import WordSolver
+from tmesh_hw.vendor import StandardCells
 
 _UNROUTED = (
     "**This form has not been routed, so no clock is known for it.** The period in the `.sdc` file "
     "is only a start."
+)
+
+_FOR_CELLS = (
+    "This form is for an ASIC: its multipliers and adders are plain gates, and its queues are "
+    "registers. `tmesh layout` routes it with its default beats, and reports its area, clock and "
+    "energy. The period in the `.sdc` file is only a start."
 )
 
 _ROUTED = """\
@@ -71,11 +78,15 @@ def _name_form(block: Any) -> list[str]:
             words.append(f"lanes={block.block.lanes}")
     elif words and block.interval > 2:
         words.append(f"interval={block.interval}")
+    if isinstance(block, TensorStepBlock) and block.lanes > 1:
+        words.append(f"lanes={block.lanes}")
     return words
 
 
 def describe_routing(packets: Packets, vendor: str) -> str:
     """Return a sheet's section with the figures of this very form, or else of a related one."""
+    if vendor == StandardCells.name:
+        return f"\n## Cells and clock\n\n{_FOR_CELLS}"
     words, paragraphs = _name_form(packets.component), []
     own = " ".join(words), vendor
     related = itertools.product([own[0], *words[:1]], [vendor, "portable", "ecp5"])

@@ -88,25 +88,43 @@ class TensorPartialTraceBlock(PatientBlock):
 
 
 class TensorStepBlock(PatientBlock):
-    """A `TensorStep`, whose results have the layout of its operands."""
+    """A `TensorStep`, whose results have the layout of its operands.
+
+    With several `lanes`, the qubits and the flags carry their lane's number, as in ``a0``. The flag
+    `saturated` then tells whether any lane has saturated.
+    """
 
     is_wide = True
 
-    def __init__(self, *, interval: int = 2) -> None:
-        step, qubit = TensorStep(interval=interval), label_entries(WIDTH, PACKED[2])
-        result = struct(a=qubit, b=qubit, saturated=1, vanished=1)
-        super().__init__(step, struct(a=qubit, b=qubit), result, i_u=step.signature.members["i_u"])
+    def __init__(self, *, interval: int = 2, lanes: int = 1) -> None:
+        step, qubit = TensorStep(interval=interval, lanes=lanes), label_entries(WIDTH, PACKED[2])
+        self.lanes = step.lanes
+        numbers = range(self.lanes) if self.lanes > 1 else [""]
+        qubits = {f"{name}{number}": qubit for number in numbers for name in "ab"}
+        flags = {f"{name}{number}": 1 for number in numbers for name in ("saturated", "vanished")}
+        result = struct(**qubits, **({"saturated": 1} | flags))
+        super().__init__(step, struct(**qubits), result, i_u=step.signature.members["i_u"])
 
     def model(self, operands: IntArray, u: IntArray | None = None) -> IntArray:
         """Return the results of `operands` under `u` (..., 4, 4, 2), or as after a reset."""
         u = fixed.identity(4, FRACTION) if u is None else u
-        result = self.block.model(u, operands[:, :4], operands[:, 4:])
-        states = pack_hermitian(result.states).reshape(-1, 8)
-        return np.column_stack([states, result.saturated, result.vanished])
+        states, flags = [], []
+        for pairs in np.split(operands, self.lanes, axis=1):
+            result = self.block.model(u, pairs[:, :4], pairs[:, 4:])
+            states.append(pack_hermitian(result.states).reshape(-1, 8))
+            flags += [result.saturated, result.vanished]
+        if self.lanes > 1:
+            flags.insert(0, np.any(flags[::2], axis=0))
+        return np.column_stack([*states, *flags])
 
     def adapt_ports(self, m: Module, platform: Any, result: Any) -> None:
-        """Pass the rows of U on."""
+        """Pass the rows of U on, and put the qubits of all lanes before their flags."""
         wiring.connect(m, wiring.flipped(self.i_u), self.block.i_u)
+        if self.lanes > 1:
+            lanes = list(self.block.o.payload)
+            any_saturated = Cat(lane.saturated for lane in lanes).any()
+            flags = Cat(Cat(lane.saturated, lane.vanished) for lane in lanes)
+            m.d.comb += result.eq(Cat(Cat(lane.states for lane in lanes), any_saturated, flags))
 
 
 class TensorJacobiBlock(wiring.Component):

@@ -82,7 +82,7 @@ def _draw_steps(packets: Packets, rng: np.random.Generator) -> tuple[list[int], 
     assert packets.operator_reader is not None
     half, mark = 1 << FRACTION - 1, 1 << packets.i.payload.shape().size
     operators = rng.integers(-half, half, (OPERATORS, 4, 4, 2))
-    z, re, im = rng.integers(-half // 2, half // 2, (3, OPERANDS, 2))
+    z, re, im = rng.integers(-half // 2, half // 2, (3, OPERANDS, 2 * packets.component.lanes))
     pairs = np.stack([half + z, half - z, re, im], axis=-1).reshape(OPERANDS, -1)
     runs = np.array(packets.encode_packet("i", pairs), object).reshape(OPERATORS, -1)
     sent = []

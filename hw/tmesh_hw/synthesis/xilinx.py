@@ -1,4 +1,4 @@
-"""`tmesh measure area --soc`: the share of its chip that each engine for a SoC takes, by Yosys."""
+"""The cells of large designs in Xilinx's FPGAs, by Yosys: `tmesh measure area --soc`, `--lanes`."""
 
 import functools
 import hashlib
@@ -9,9 +9,12 @@ from typing import Any
 
 from tmesh.core.config import CONFIGS
 from tmesh_hw import yosys
-from tmesh_hw.export import TOP
+from tmesh_hw.export import TOP, AxiStreamTop, Packets, convert
 from tmesh_hw.ip.soc import PARTS, convert_engine
+from tmesh_hw.ip.tensor import TensorStepBlock
 from tmesh_hw.synthesis.families import count_resources
+from tmesh_hw.tensor.step import LANES
+from tmesh_hw.vendor import Portable
 
 #: A module with more lines of RTLIL than this, its small submodules included, is synthesised alone.
 LARGE_LINES = 8000
@@ -88,4 +91,17 @@ def report() -> list[dict[str, Any]]:
         rows.append({"configuration": name, **used})
         shares = (f"{100 * n / getattr(part, key):.0f}" if n else "–" for key, n in used.items())
         print(f"| {name} | {chip} | {' | '.join(shares)} |", flush=True)
+    return rows
+
+
+def report_lanes() -> list[dict[str, Any]]:
+    """Print a Markdown table of the exported steps' cells in an UltraScale+; return the counts."""
+    print("| export | LUT | FF | DSP |\n|---|--:|--:|--:|")
+    rows = []
+    for lanes in LANES:
+        top = AxiStreamTop(Packets(TensorStepBlock(lanes=lanes)))
+        used = count_resources(count_cells(convert(top, Portable(), ports=top.ports), "xcup"))
+        name = f"tensor-step lanes={lanes}"
+        rows.append({"block": name, **used})
+        print(f"| `{name}` | {used['lut']:,} | {used['ff']:,} | {used['dsp']:,} |", flush=True)
     return rows

@@ -1,7 +1,5 @@
 """The 4×4 multiply-accumulate unit, which computes Y = U X U†."""
 
-import operator
-from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
@@ -15,22 +13,14 @@ from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import Complex, matrix
-from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import add_delays, hold
-from tmesh_hw.tensor.arithmetic import (
-    Addend,
-    add_up,
-    clip_number,
-    join_flags,
-    multiply_wide,
-    round_even,
-)
+from tmesh_hw.tensor.arithmetic import Addend, add_up, clip_number, join_flags
+from tmesh_hw.tensor.carry_save_sums import CarrySaveSums
+from tmesh_hw.tensor.chained_sums import ChainedSums
 from tmesh_hw.tensor.formats import INTERVALS, JOINT, JOINT_WIDTH, ROW, count_rows
 from tmesh_hw.tensor.timetable import Timetable
 from tmesh_hw.vendor import vendor_of
-
-#: The cycles from an entry's operands to that entry of T, and from there to its terms of Y.
-_FIRST_STAGE, _SECOND_STAGE = 11, 5
 
 
 class TensorMac(wiring.Component):
@@ -68,7 +58,8 @@ class TensorMac(wiring.Component):
         u[1]                 U₁    U₃    U′₁   U′₃
         o                                                  Y           Y′
 
-    The latency is 22 cycles at that interval, 24 at 4, and 34 at 16. The block never stalls.
+    The latency is 22 cycles at that interval, 24 at 4, and 34 at 16. Standard cells keep the sums
+    in carry-save form, and take 14, 16 and 27. The block never stalls.
 
     Numerics
     --------
@@ -88,9 +79,7 @@ class TensorMac(wiring.Component):
         self._lanes = 16 // interval
         #: The cycles from `i` to the first row on `u`.
         self.rows_lag = 1 if self._lanes == 1 else 2
-        self._terms_cycle = self.rows_lag + _FIRST_STAGE + _SECOND_STAGE
-        # One lane sums a row in an accumulator, and four lanes in a tree of two levels.
-        self.latency = self._terms_cycle + (1 if self._lanes == 1 else 2) + interval
+        self.latency = self.count_latency(None)
         super().__init__(
             {
                 "i": In(pulses(struct(x=matrix(4, WIDTH), saturated=1))),
@@ -104,21 +93,38 @@ class TensorMac(wiring.Component):
         y, saturated = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
         return pack_hermitian(y)[..., :12], saturated
 
+    def count_latency(self, platform: Any) -> int:
+        """Return the latency with the arithmetic of the vendor of `platform`."""
+        # One lane sums a row in an accumulator, and four lanes in a tree of two levels.
+        return self._find_terms_cycle(platform) + (1 if self._lanes == 1 else 2) + self.interval
+
+    def _choose_sums(self, platform: Any) -> ChainedSums | CarrySaveSums:
+        if vendor_of(platform).saves_carries:
+            return CarrySaveSums(has_multiplexers=self._lanes == 1)
+        return ChainedSums()
+
+    def _find_terms_cycle(self, platform: Any) -> int:
+        """Return the cycle in which the first terms of Y are done."""
+        sums = self._choose_sums(platform)
+        return self.rows_lag + sums.first_stage + sums.second_stage
+
     def elaborate(self, platform: Any) -> Module:
         m, o = Module(), self.o.payload
-        times, vendor = Timetable(m, self.i.valid, self.latency), vendor_of(platform)
+        latency = self.count_latency(platform)
+        times, vendor = Timetable(m, self.i.valid, latency), vendor_of(platform)
         operands = times.hold_input(self.i.payload, is_staged=self.rows_lag > 1)
 
         u, t, saturated = self._compute_t(m, platform, times, operands)
         terms = self._compute_terms(m, platform, times, u, t)
         diagonal, beside = self._sum_rows(m, platform, times, terms)
         y01, y02, y13, y23 = beside
-        cycles = range(self.latency - self.interval, self.latency)
-        saturated = vendor.delay_line(m, saturated, cycles[0] - self.rows_lag - _FIRST_STAGE - 1)
+        cycles = range(latency - self.interval, latency)
+        flag_cycle = self.rows_lag + self._choose_sums(platform).first_stage + 1
+        saturated = vendor.delay_line(m, saturated, cycles[0] - flag_cycle)
         m.d.comb += [
             o.y.eq(Cat(diagonal, y01, y23, y02, y13)),
             o.saturated.eq(times.accumulate(cycles, saturated)),
-            self.o.valid.eq(times[self.latency]),
+            self.o.valid.eq(times[latency]),
         ]
         return m
 
@@ -131,6 +137,7 @@ class TensorMac(wiring.Component):
     ) -> tuple[list[Any], list[Any], Value]:
         """Return each lane's entry of U, and its entry of T; and a flag, one cycle after those."""
         flow, x, flags = Dataflow(m, platform, "t"), operands.x, []
+        sums = self._choose_sums(platform)
         own, t = [], [Signal(Complex(WIDTH), name=f"t{lane}") for lane in range(self._lanes)]
         for lane, entry in enumerate(t):
             row, columns = self.u[lane // 4], [column for _, column in self._list_entries(lane)]
@@ -140,13 +147,14 @@ class TensorMac(wiring.Component):
             left = [times.choose(self.rows_lag, columns, options) for options in us]
             right = [times.choose(self.rows_lag, columns, options) for options in xs]
             own.append(left[0])
-            for part, total in zip((entry.re, entry.im), _dot(flow, left, right), strict=True):
-                number, flag = clip_number(flow, round_even(flow, total, FRACTION), fixed.SLACK)
-                flow.leave(_FIRST_STAGE, [(part, number)])
+            totals = sums.round_dot(m, flow, left, right)
+            for part, total in zip((entry.re, entry.im), totals, strict=True):
+                number, flag = clip_number(flow, total, fixed.SLACK)
+                flow.leave(sums.first_stage, [(part, number)])
                 flags.append(flag)
         saturated = Signal()
         flags += flow.enter(operands.saturated)
-        flow.leave(_FIRST_STAGE + 1, [(saturated, join_flags(flow, flags))])
+        flow.leave(sums.first_stage + 1, [(saturated, join_flags(flow, flags))])
         return own, t, saturated
 
     def _compute_terms(
@@ -157,25 +165,27 @@ class TensorMac(wiring.Component):
         Row 0 of T pairs with row 1 of U. Rows 1 and 2 pair the row of T before them with the row of
         U after them. Row 3 pairs the row of T before it with its own row of U.
         """
-        flow, vendor, start = Dataflow(m, platform, "term"), vendor_of(platform), self.rows_lag
+        flow, vendor = Dataflow(m, platform, "term"), vendor_of(platform)
+        sums = self._choose_sums(platform)
+        t_cycle = self.rows_lag + sums.first_stage
         lead = -(-4 // self._lanes)  # the cycles by which the next row may be ahead
 
         def delay(entry: Any, cycles: int) -> Any:
             return data.View(entry.shape(), vendor.long_delay(m, entry, cycles))
 
-        early = [delay(entry, _FIRST_STAGE - lead) for entry in u]
+        early = [delay(entry, sums.first_stage - lead) for entry in u]
         u, terms = [delay(entry, lead) for entry in early], []
         for lane in range(self._lanes):
             rows = [row for row, _ in self._list_entries(lane)]
             (behind, before), (ahead, after) = (divmod(lane + n, self._lanes) for n in (-4, 4))
             t_choices = t[lane], delay(t[before], -behind)
             u_choices = u[lane], (early if ahead else u)[after]
-            left = times.choose(start + _FIRST_STAGE, [row > 0 for row in rows], t_choices)
-            right = times.choose(start + _FIRST_STAGE, [row < 3 for row in rows], u_choices)
-            taps = _multiply_conjugate(flow, t[lane], u[lane])[:1]
-            taps += _multiply_conjugate(flow, left, right, imaginary=True)
+            left = times.choose(t_cycle, [row > 0 for row in rows], t_choices)
+            right = times.choose(t_cycle, [row < 3 for row in rows], u_choices)
+            taps = sums.multiply_conjugate(m, flow, t[lane], u[lane])[:1]
+            taps += sums.multiply_conjugate(m, flow, left, right, imaginary=True)
             terms.append([Signal(tap.value.shape(), name="term") for tap in taps])
-            flow.leave(_SECOND_STAGE, zip(terms[-1], taps, strict=True))
+            flow.leave(sums.second_stage, zip(terms[-1], taps, strict=True))
         return terms
 
     def _sum_rows(
@@ -183,18 +193,20 @@ class TensorMac(wiring.Component):
     ) -> tuple[list[Value], list[Value]]:
         """Sum the `terms` of each row. Return Y's diagonal, and the other entry of each row."""
         flow, groups = Dataflow(m, platform, "sum"), []
+        terms_cycle = self._find_terms_cycle(platform)
+        latency = self.count_latency(platform)
         for first in range(0, self._lanes, 4):
             sums = [Signal(signed(JOINT_WIDTH), name="sum", reset_less=True) for _ in range(3)]
             for total, parts in zip(sums, zip(*terms[first : first + 4], strict=True), strict=True):
                 if self._lanes == 1:
-                    restarts = times.during(range(self._terms_cycle, self._terms_cycle + 16, 4))
+                    restarts = times.during(range(terms_cycle, terms_cycle + 16, 4))
                     m.d.sync += total.eq(Mux(restarts, 0, total) + parts[0])
                 else:
                     tree = add_up(flow, map(Addend, flow.enter(*parts)), JOINT_WIDTH)
                     flow.leave(2, [(total, tree)])
             groups.append(sums)
         spacing = self.interval * len(groups) // 4
-        cycles = range(self.latency - self.interval + spacing - 1, self.latency, spacing)
+        cycles = range(latency - self.interval + spacing - 1, latency, spacing)
         held = [times.gather(cycles, Cat(sums)) for sums in groups]
         rows = [row for beat in zip(*held, strict=True) for row in beat]
         return [row[:JOINT_WIDTH] for row in rows], [row[JOINT_WIDTH:] for row in rows]
@@ -218,26 +230,3 @@ def stream_rows(m: Module, mac: TensorMac, whole: Any, platform: Any = None) -> 
             m.d.sync += [u[n].eq(u[n + 1]) for n in range(len(u) - 1)]
         rows = u[0]
     m.d.comb += mac.u.eq(add_delays(m, rows, mac.rows_lag - 1, reset_less=True)[-1])
-
-
-def _dot(flow: Dataflow, u: Sequence[Any], x: Sequence[Any]) -> list[Tap]:
-    """Return both parts of Σ uₖ xₖ, unrounded. x₀ must be real."""
-    a, b, diagonal = map(flow.register, flow.enter(u[0].re, u[0].im, x[0].re))
-    re, im = [Addend(flow.multiply(a, diagonal))], [Addend(flow.multiply(b, diagonal))]
-    shared = []
-    for left, right in zip(u[1:], x[1:], strict=True):
-        a, b, xr, xi = flow.enter(left.re, left.im, right.re, right.im)
-        shared += multiply_wide(flow, flow.stage(operator.add, xr, xi), flow.register(a))
-        re += multiply_wide(flow, flow.stage(operator.add, a, b), flow.register(xi), -1)
-        im += multiply_wide(flow, flow.stage(operator.sub, b, a), flow.register(xr))
-    k = Addend(add_up(flow, shared, JOINT_WIDTH - 1))
-    return [add_up(flow, [k, *addends], JOINT_WIDTH - 1) for addends in (re, im)]
-
-
-def _multiply_conjugate(flow: Dataflow, t: Any, u: Any, *, imaginary: bool = False) -> list[Tap]:
-    """Return the real part of t u*, and perhaps its `imaginary` part."""
-    tr, ti, ur, ui = map(flow.register, flow.enter(t.re, t.im, u.re, u.im))
-    parts = [flow.stage(operator.add, flow.multiply(tr, ur), flow.multiply(ti, ui))]
-    if imaginary:
-        parts.append(flow.stage(operator.sub, flow.multiply(ti, ur), flow.multiply(tr, ui)))
-    return parts

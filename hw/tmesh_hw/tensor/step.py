@@ -1,15 +1,16 @@
 """The gossip step as one block, without the engine's memories."""
 
-from typing import Any
+from typing import Any, NamedTuple
 
 from amaranth import Cat, Module, Signal
-from amaranth.lib import wiring
+from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import FRACTION, WIDTH
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.quads import unpack_hermitian
+from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.numbers.pipeline import delay_pulse
@@ -21,6 +22,20 @@ from tmesh_hw.tensor.partial_trace import TensorPartialTrace
 from tmesh_hw.vendor import vendor_of
 
 _IDENTITY = [[{"re": (i == j) << FRACTION} for j in range(4)] for i in range(4)]
+
+_RESULT = struct(states=quads(2), saturated=1, vanished=1)
+
+#: The numbers of pairs that a step can take at once.
+LANES = (1, 2, 4, 8)
+
+
+class _Lane(NamedTuple):
+    """The blocks through which one pair passes."""
+
+    kronecker: TensorKronecker
+    mac: TensorMac
+    partial_trace: TensorPartialTrace
+    normalise: TensorNormalise
 
 
 class TensorStep(wiring.Component):
@@ -35,13 +50,15 @@ class TensorStep(wiring.Component):
     Parameters
     ----------
     interval: the least cycles between two pairs: 2, 4 or 16.
+    lanes: the pairs of one pulse: 1, 2, 4 or 8. Each has its own four blocks, and all share one U.
 
     Members
     -------
-    i: pulses of two packed qubits
+    i: pulses of two packed qubits for each lane
     i_u: pulses of `OPERATOR_ROW`. A pair uses the latest U whose last row came in the same cycle or
        earlier. A reset stores the identity.
-    o: pulses of ``{states: two packed qubits, saturated: 1, vanished: 1}``
+    o: pulses of ``{states: two packed qubits, saturated: 1, vanished: 1}``, or of an array of
+       these if there are several lanes
 
     Timing
     ------
@@ -52,20 +69,24 @@ class TensorStep(wiring.Component):
     The bits are those of `tmesh.core.tensor.golden.fixed.evolve`. All numbers are in Q(2,16).
     """
 
-    def __init__(self, *, interval: int) -> None:
-        self._blocks: dict[str, Any] = {
-            "kronecker": TensorKronecker(interval=interval),
-            "mac": TensorMac(interval=interval),
-            "partial_trace": TensorPartialTrace(),
-            "normalise": TensorNormalise(interval=interval),
-        }
+    def __init__(self, *, interval: int, lanes: int = 1) -> None:
         self.interval = interval
-        self.latency = sum(block.latency for block in self._blocks.values())
+        self.lanes = check_choice("lanes", lanes, LANES)
+        self._lanes = [
+            _Lane(
+                TensorKronecker(interval=interval),
+                TensorMac(interval=interval),
+                TensorPartialTrace(),
+                TensorNormalise(interval=interval),
+            )
+            for _ in range(self.lanes)
+        ]
+        self.latency = self.count_latency(None)
         super().__init__(
             {
-                "i": In(pulses(quads(2))),
+                "i": In(pulses(quads(2 * self.lanes))),
                 "i_u": In(pulses(OPERATOR_ROW)),
-                "o": Out(pulses(struct(states=quads(2), saturated=1, vanished=1))),
+                "o": Out(pulses(_RESULT if lanes == 1 else data.ArrayLayout(_RESULT, self.lanes))),
             }
         )
 
@@ -73,32 +94,48 @@ class TensorStep(wiring.Component):
         """Return the step of the packed qubits `a` and `b` (..., 4) under `u` (..., 4, 4, 2)."""
         return fixed.evolve(u, unpack_hermitian(a), unpack_hermitian(b), FRACTION)
 
+    def count_latency(self, platform: Any) -> int:
+        """Return the latency with the arithmetic of the vendor of `platform`."""
+        kronecker, mac, trace, normalise = self._lanes[0]
+        return kronecker.latency + mac.count_latency(platform) + trace.latency + normalise.latency
+
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        for name, block in self._blocks.items():
-            m.submodules[name] = block
-        kronecker, mac, trace, normalise = self._blocks.values()
-        stored = self._store_operator(m, platform, kronecker.latency)
-        stream_rows(m, mac, stored.u, platform)
-        wiring.connect(m, mac.o, trace.i)
-        wiring.connect(m, trace.o, normalise.i)
-        product, result = kronecker.o.payload, normalise.o.payload
-        m.d.comb += [
-            kronecker.i.payload.a.eq(self.i.payload[0]),
-            kronecker.i.payload.b.eq(self.i.payload[1]),
-            kronecker.i.valid.eq(self.i.valid),
-            mac.i.payload.x.eq(product.k),
-            mac.i.payload.saturated.eq(product.saturated | stored.saturated),
-            mac.i.valid.eq(kronecker.o.valid),
-            self.o.payload.eq(Cat(result.states, result.saturated, result.vanished)),
-            self.o.valid.eq(normalise.o.valid),
-        ]
+        for number, lane in enumerate(self._lanes):
+            for name, block in lane._asdict().items():
+                m.submodules[f"{name}{number or ''}"] = block
+        first, *others = self._lanes
+        stored = self._store_operator(m, platform, first.kronecker.latency)
+        stream_rows(m, first.mac, stored.u, platform)
+        m.d.comb += [lane.mac.u.eq(first.mac.u) for lane in others]
+        outputs = self.o.payload if others else [self.o.payload]
+        for number, (kronecker, mac, trace, normalise) in enumerate(self._lanes):
+            wiring.connect(m, mac.o, trace.i)
+            wiring.connect(m, trace.o, normalise.i)
+            product, result = kronecker.o.payload, normalise.o.payload
+            m.d.comb += [
+                kronecker.i.payload.a.eq(self.i.payload[2 * number]),
+                kronecker.i.payload.b.eq(self.i.payload[2 * number + 1]),
+                kronecker.i.valid.eq(self.i.valid),
+                mac.i.payload.x.eq(product.k),
+                mac.i.payload.saturated.eq(product.saturated | stored.saturated),
+                mac.i.valid.eq(kronecker.o.valid),
+                outputs[number].eq(Cat(result.states, result.saturated, result.vanished)),
+            ]
+        m.d.comb += self.o.valid.eq(first.normalise.o.valid)
         return m
 
     def _store_operator(self, m: Module, platform: Any, cycles: int) -> Any:
         """Return a register that shows each U and its flag, from `cycles` after its last row."""
         vendor = vendor_of(platform).name_stages("u")
-        arrived = OPERATOR_ROW(vendor.long_delay(m, self.i_u.payload, cycles - 1))
+        if vendor.pays_per_register:
+            # Each stage loads only if a row arrives, so synthesis can gate its clock.
+            arrived = self.i_u.payload
+            for time, pulse in enumerate(delay_pulse(m, self.i_u.valid, cycles - 2)):
+                arrived = vendor.name_stages("u", time).delay_line(m, arrived, 1, moves=pulse)
+            arrived = OPERATOR_ROW(arrived)
+        else:
+            arrived = OPERATOR_ROW(vendor.long_delay(m, self.i_u.payload, cycles - 1))
         earlier_rows = Signal(3 * arrived.row.shape().size, reset_less=True)
         stored = Signal(struct(u=matrix(4, WIDTH), saturated=1), init={"u": _IDENTITY})
         rows = Cat(earlier_rows, arrived.row)

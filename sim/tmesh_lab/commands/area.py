@@ -38,6 +38,12 @@ def area(
     only: Annotated[
         str, typer.Option(help="With --routed: route only this form, such as 'tensor-jacobi n=3'.")
     ] = "",
+    lanes: Annotated[
+        bool,
+        typer.Option(
+            "--lanes", help="Count the cells of the step's lanes in an UltraScale+ instead."
+        ),
+    ] = False,
 ) -> None:
     """Count the ECP5 cells of each named core configuration, before place and route."""
     from tmesh_hw.catalogue import block
@@ -49,6 +55,8 @@ def area(
         raise InvalidInput("only: it needs --routed")
     if families:
         cell_counts = others.report({name: block(name) for name in BLOCKS})
+    elif lanes:
+        cell_counts = xilinx.report_lanes()
     elif routed:
         from tmesh_hw.synthesis import routing
 

@@ -76,6 +76,22 @@ SIZED = {
     ("parallel_jacobi8", 16, 1): ("parallel-jacobi n=8", 32),
 }
 
+#: The benches of further exports, each with its cocotb module, its block and its vendor. The step's
+#: lanes are those of all its MACs.
+FORMS = {
+    ("tensor_kronecker_cells", 16, 8): ("kronecker", "tensor-kronecker", "cells"),
+    ("tensor_mac_cells", 16, 1): ("mac", "tensor-mac interval=16", "cells"),
+    ("tensor_mac_cells", 16, 4): ("mac", "tensor-mac interval=4", "cells"),
+    ("tensor_mac_cells", 16, 8): ("mac", "tensor-mac", "cells"),
+    ("tensor_trace_cells", 16, 1): ("partial_trace", "tensor-partial-trace", "cells"),
+    ("tensor_jacobi_cells", 16, 1): ("jacobi", "tensor-jacobi lanes=1", "cells"),
+    ("tensor_step_cells", 16, 1): ("step", "tensor-step interval=16", "cells"),
+    ("tensor_step_cells", 16, 8): ("step", "tensor-step", "cells"),
+    ("tensor_lanes", 16, 2): ("lanes", "tensor-step interval=16 lanes=2", "portable"),
+    ("tensor_lanes", 16, 8): ("lanes", "tensor-step interval=16 lanes=8", "portable"),
+    ("tensor_lanes", 16, 16): ("lanes", "tensor-step lanes=2", "portable"),
+}
+
 #: (block, fraction bits, lanes) of every bench; engines of the narrow format have AXI ports.
 BENCHES = [
     *(case for case in cases() if not (case[0] in IP.values() and case[1] == 14)),
@@ -83,6 +99,7 @@ BENCHES = [
     *((name, f, 1) for name in PACKED for f in (16, 14)),
     ("soc_ip", 14, 1),
     *SIZED,
+    *FORMS,
 ]
 
 #: The names that release 0.6.0 gave to the benches of RELAX's pipelines.
@@ -113,6 +130,8 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
         if lanes > 1:
             form += f" lanes={lanes}"
         return _run_sized(f"{form} f={f}", beat, folder, seed)
+    if (name, f, lanes) in FORMS:
+        return _run_tensor_block(*FORMS[name, f, lanes], folder, seed)
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut: Any
     if name in PACKED:
@@ -155,6 +174,16 @@ def _run_sized(text: str, beat: int, folder: Path, seed: int) -> str:
     touched = [port.name for port in design.ports]
     simulate(design.verilog, "tensor.sized_jacobi", folder, variables, touched, quick())
     return f"NumPy's results, at an interval of {solver.interval:g}"
+
+
+def _run_tensor_block(module: str, text: str, vendor: str, folder: Path, seed: int) -> str:
+    """Run the bench `module` on the block that `text` exports for `vendor`."""
+    folder.mkdir(parents=True, exist_ok=True)
+    design = block_design(block := catalogue.block(text), text, TOP, vendor=vendor)
+    variables = {"TMESH_SEED": str(seed), "TMESH_BLOCK": text, "TMESH_VENDOR": vendor}
+    touched = [port.name for port in design.ports]
+    simulate(design.verilog, f"tensor.{module}", folder, variables, touched, quick())
+    return f"NumPy's results, at an interval of {block.interval:g}"
 
 
 def _run_tensor_engine(engine: Engine, folder: Path, seed: int) -> str:

@@ -40,7 +40,10 @@ def verilog(
     ] = "",
     vendor: Annotated[
         str,
-        typer.Option(help="With ecp5, a block instantiates that FPGA's multipliers and memories."),
+        typer.Option(
+            help="With ecp5, a block instantiates that FPGA's multipliers and memories. With "
+            "cells, it has the arithmetic of an ASIC."
+        ),
     ] = "portable",
 ) -> None:
     """Write the engine or a block as Verilog with AXI ports, plus FuseSoC, LiteX and C files."""

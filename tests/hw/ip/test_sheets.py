@@ -87,6 +87,17 @@ def test_a_sheet_gives_the_bits_of_the_model(name: str, f: int) -> None:
         np.testing.assert_equal({key: np.array(x) for key, x in result.items()}, wanted)
 
 
+@pytest.mark.parametrize("lanes", [2, 8])
+def test_the_sheet_of_a_step_with_lanes_gives_the_bits_of_the_model(lanes: int) -> None:
+    made = block(f"tensor-step lanes={lanes}")
+    pairs, _ = vectors("tensor_step", block("tensor-step"), 20 * lanes, seed=lanes)
+    sheet, sent = load(made), pairs.reshape(20, -1)
+    for operand, row in zip(sent.tolist(), made.model(sent).tolist(), strict=True):
+        (result,) = sheet.compute_lanes(**read(made.i.payload.shape(), iter(operand)))
+        wanted = read(made.o.payload.shape(), iter(row))
+        np.testing.assert_equal({key: np.array(x) for key, x in result.items()}, wanted)
+
+
 @pytest.mark.long_cases(n=[8])
 @pytest.mark.parametrize(("n", "arithmetic"), [(2, 1), (4, 1), (4, 2), (8, 1)])
 @pytest.mark.parametrize("small", [False, True])

@@ -42,6 +42,34 @@ def test_a_block_passes_the_linters_and_its_own_testbench(name, tmp_path):
 
 @needs_icarus
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["tensor-kronecker interval=16", "--vendor=cells"],
+        pytest.param(["tensor-step interval=16 lanes=2", "--beat=128"], marks=pytest.mark.long),
+        pytest.param(["tensor-step interval=16", "--vendor=cells"], marks=pytest.mark.long),
+    ],
+    ids=" ".join,
+)
+def test_a_further_form_passes_the_linters_and_its_own_testbench(arguments, tmp_path):
+    assert main(["verilog", *arguments, "--name=mine", f"--folder={tmp_path}"]) == 0
+    found = findings((tmp_path / "mine.v").read_text("utf-8"))
+    assert (found.icarus, found.verilator, found.paths) == ("", "", set())
+    command = re.search("iverilog .*", (tmp_path / "mine.tb.v").read_text("utf-8"))[0]
+    assert "PASS" in run(tmp_path, "sh", "-c", command)
+
+
+def test_the_header_of_a_step_with_lanes_has_each_pair_and_each_flag(tmp_path):
+    packets = Packets(TENSOR_BLOCKS["tensor-step"](lanes=4))
+    sizes = "sizeof(s_command) == 128 && sizeof(s_reply) == 128 && sizeof(s_operator) == 128"
+    flags = "S_REPLY_SATURATED == 1 && S_REPLY_SATURATED0 == 2 && S_REPLY_VANISHED3 == 256"
+    header = FILES["h"](Design("s", "", "", [], 1e8, packets=packets))
+    (tmp_path / "s.c").write_text(f'{header}_Static_assert({sizes} && {flags}, "");', "utf-8")
+    run(tmp_path, "gcc", "-fsyntax-only", "-Wall", "-Werror", "s.c")
+
+
+@needs_icarus
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["--beat=32"], ["--beat=128", "--flag-word"]])
 def test_a_testbench_follows_the_framing_and_finds_a_fault(options, tmp_path):
     main(["verilog", "tensor-partial-trace", "--name=mine", f"--folder={tmp_path}", *options])

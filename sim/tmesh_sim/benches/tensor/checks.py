@@ -6,6 +6,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh_hw import catalogue
 from tmesh_hw.export import Packets
 from tmesh_sim.benches.driver import STALLS, StreamDriver
 from tmesh_sim.vectors import build
@@ -28,11 +29,19 @@ def clip_parts(parts: IntArray, slack: int) -> tuple[IntArray, BoolArray]:
 
 
 class BlockChecker:
-    """Checks the export of the `block` that ``TMESH_SHAPE`` names. `rng` is for the stimulus."""
+    """Checks the export of a `block` for a `vendor`. `rng` is for the stimulus.
+
+    ``TMESH_BLOCK`` names the block as ``tmesh verilog`` does, or ``TMESH_SHAPE`` as `build` does.
+    """
 
     def __init__(self, dut: Any) -> None:
-        name, f, lanes = os.environ["TMESH_SHAPE"].split()
-        self.block = build(name, int(f), int(lanes))
+        self.block: Any
+        if "TMESH_BLOCK" in os.environ:
+            self.block = catalogue.block(os.environ["TMESH_BLOCK"])
+        else:
+            name, f, lanes = os.environ["TMESH_SHAPE"].split()
+            self.block = build(name, int(f), int(lanes))
+        self.vendor = os.environ.get("TMESH_VENDOR", "portable")
         self.packets = Packets(self.block)
         self.driver = StreamDriver(dut, self.packets.list_beat_fields("o"))
         self.rng = self.driver.rng
@@ -54,3 +63,17 @@ class BlockChecker:
         # A solver's lanes finish together, so the span has a multiple of their number.
         interval = (cycles[-1] - cycles[-129]) / 128
         assert interval == self.block.interval, f"a result comes every {interval} cycles"
+
+
+class StepChecker(BlockChecker):
+    """Also drives the port of U."""
+
+    def __init__(self, dut: Any) -> None:
+        super().__init__(dut)
+        dut.s_axis_u_tvalid.value = 0
+
+    async def load(self, operators: IntArray, stall: float = 0) -> None:
+        """Send each of the `operators` (n, 4, 4, 2)."""
+        assert self.packets.operator_reader is not None
+        for u in operators:
+            await self.driver.send(self.packets.operator_reader.encode_packet(u), stall, "s_axis_u")

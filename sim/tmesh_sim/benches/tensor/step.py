@@ -11,7 +11,7 @@ from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.data_sheet import describe_block
 from tmesh_sim.benches.driver import STALLS
-from tmesh_sim.benches.tensor.checks import BlockChecker, round_parts, to_complex
+from tmesh_sim.benches.tensor.checks import StepChecker, round_parts, to_complex
 from tmesh_sim.operands import states
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.tensor_vectors import draw_conjugations, draw_step
@@ -20,20 +20,6 @@ ONE = 2**16
 
 #: How often a pair is fed back.
 ROUNDS = 1000
-
-
-class StepChecker(BlockChecker):
-    """Also drives the port of U."""
-
-    def __init__(self, dut: Any) -> None:
-        super().__init__(dut)
-        dut.s_axis_u_tvalid.value = 0
-
-    async def load(self, operators: IntArray, stall: float = 0) -> None:
-        """Send each of the `operators` (n, 4, 4, 2)."""
-        assert self.packets.operator_reader is not None
-        for u in operators:
-            await self.driver.send(self.packets.operator_reader.encode_packet(u), stall, "s_axis_u")
 
 
 def _draw_unitaries(rng: np.random.Generator, n: int) -> ComplexArray:
@@ -67,7 +53,8 @@ async def a_step_is_that_of_numpy(dut: Any) -> None:
         assert not results[:, 8:].any()
         await checker.load(round_parts(u[None] * ONE))
         cycles = await checker.driver.exchange(encode("i", _to_rows(qubits)), encode("o", results))
-        assert f"after {cycles[0] - 1} clocks" in " ".join(describe_block(checker.packets))
+        sheet = " ".join(describe_block(checker.packets, checker.vendor))
+        assert f"after {cycles[0] - 1} clocks" in sheet
 
 
 @cocotb.test()

@@ -1,0 +1,116 @@
+"""The MAC's sums of products in carry-save form, for standard cells.
+
+An FPGA has a fast carry chain beside each LUT, so there each sum of two numbers takes a stage. In
+an ASIC, a tree of full adders joins many products in one stage, and only the total needs carries.
+"""
+
+import operator
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from amaranth import Cat, Module
+
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.tensor.formats import JOINT_WIDTH
+from tmesh_hw.vendor.cells.booth import negate_digits, recode_factor, select_rows
+from tmesh_hw.vendor.cells.heaps import BitHeap, compress_heaps, resolve_heaps
+
+#: The bits of an entry of T before its rounding, and of a term of Y.
+_DOT_WIDTH = JOINT_WIDTH - 1
+_TERM_WIDTH = 2 * WIDTH + 1
+
+
+class _StoredHeap(NamedTuple):
+    """A `heap` whose bits lie in registers, `time` cycles after the pipeline's inputs."""
+
+    heap: BitHeap
+    time: int
+
+
+class CarrySaveSums:
+    """Builds the two sums of products of a `TensorMac`, with the bits of its `ChainedSums`.
+
+    If the operands of T come through multiplexers, as with a single lane, they get a further stage.
+    """
+
+    #: The cycles from an entry of T to its terms of Y.
+    second_stage = 3
+
+    def __init__(self, *, has_multiplexers: bool) -> None:
+        self._input_stages = int(has_multiplexers)
+        #: The cycles from an entry's operands to that entry of T.
+        self.first_stage = self._input_stages + 5
+
+    def round_dot(self, m: Module, flow: Dataflow, u: Sequence[Any], x: Sequence[Any]) -> list[Tap]:
+        """Return both parts of Σ uₖ xₖ / 2¹⁶, with halves rounded to even. x₀ must be real."""
+
+        def enter(*values: Any) -> list[Tap]:
+            return [flow.delay(tap, self._input_stages) for tap in flow.enter(*values)]
+
+        def multiply(factor: Tap, digits: Tap) -> _StoredHeap:
+            return _multiply(m, flow, factor, digits, _DOT_WIDTH)
+
+        a, b, diagonal = enter(u[0].re, u[0].im, x[0].re)
+        digits = flow.stage(recode_factor, diagonal)
+        re = [multiply(flow.register(a), digits)]
+        im = [multiply(flow.register(b), digits)]
+        shared = []
+        for left, right in zip(u[1:], x[1:], strict=True):
+            a, b, xr, xi = enter(left.re, left.im, right.re, right.im)
+            minus_xi = flow.wire(negate_digits, flow.stage(recode_factor, xi))
+            shared.append(multiply(flow.stage(operator.add, xr, xi), flow.stage(recode_factor, a)))
+            re.append(multiply(flow.stage(operator.add, a, b), minus_xi))
+            im.append(multiply(flow.stage(operator.sub, b, a), flow.stage(recode_factor, xr)))
+        k = _compress(m, flow, shared, _DOT_WIDTH)
+        parts = []
+        for products in re, im:
+            heaps = [k, _compress(m, flow, products, _DOT_WIDTH)]
+            total = _resolve(m, flow, heaps, _DOT_WIDTH, addend=1 << FRACTION - 1)
+            parts.append(flow.wire(_drop_fraction, total))
+        return parts
+
+    def multiply_conjugate(
+        self, m: Module, flow: Dataflow, t: Any, u: Any, *, imaginary: bool = False
+    ) -> list[Tap]:
+        """Return the real part of t u*, and perhaps its `imaginary` part."""
+        tr, ti = map(flow.register, flow.enter(t.re, t.im))
+        ur, ui = (flow.stage(recode_factor, part) for part in flow.enter(u.re, u.im))
+        parts = [[(tr, ur), (ti, ui)]]
+        if imaginary:
+            parts.append([(ti, ur), (tr, flow.wire(negate_digits, ui))])
+        sums = []
+        for pairs in parts:
+            products = [_multiply(m, flow, *pair, _TERM_WIDTH) for pair in pairs]
+            sums.append(_resolve(m, flow, products, _TERM_WIDTH))
+        return sums
+
+
+def _multiply(m: Module, flow: Dataflow, factor: Tap, digits: Tap, width: int) -> _StoredHeap:
+    """Return the product of `factor` and Booth `digits` after one stage."""
+    assert factor.time == digits.time
+    rows = _StoredHeap(select_rows(m, factor.value, digits.value), factor.time)
+    return _compress(m, flow, [rows], width)
+
+
+def _compress(m: Module, flow: Dataflow, addends: list[_StoredHeap], width: int) -> _StoredHeap:
+    """Return the sum of simultaneous `addends` after one stage, in carry-save form."""
+    (time,) = {addend.time for addend in addends}
+    heap = compress_heaps(m, [addend.heap for addend in addends], width)
+    stored = flow.register(Tap(heap.bits, time))
+    return _StoredHeap(heap._replace(bits=stored.value), stored.time)
+
+
+def _resolve(
+    m: Module, flow: Dataflow, addends: list[_StoredHeap], width: int, addend: int = 0
+) -> Tap:
+    """Return the sum of simultaneous `addends` and of `addend` after one stage, as a number."""
+    (time,) = {each.time for each in addends}
+    total = resolve_heaps(m, [each.heap for each in addends], width, addend)
+    return flow.register(Tap(total, time))
+
+
+def _drop_fraction(total: Any) -> Any:
+    """Round a number to which a half was added. A fraction of zero marks a tie, so make it even."""
+    lowest = total[FRACTION] & total[:FRACTION].any()
+    return Cat(lowest, total[FRACTION + 1 :]).as_signed()

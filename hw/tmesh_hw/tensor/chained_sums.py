@@ -1,0 +1,47 @@
+"""The MAC's sums of products on an FPGA's multipliers and carry chains."""
+
+import operator
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from amaranth import Module
+
+from tmesh.core.tensor.commands import FRACTION
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.tensor.arithmetic import Addend, add_up, multiply_wide, round_even
+from tmesh_hw.tensor.formats import JOINT_WIDTH
+
+
+class ChainedSums:
+    """Builds the two sums of products of a `TensorMac`, with a stage for each level of adders."""
+
+    #: The cycles from an entry's operands to that entry of T, and from there to its terms of Y.
+    first_stage = 11
+    second_stage = 5
+
+    def round_dot(
+        self, m: Module, flow: Dataflow, u: Sequence[Any], x: Sequence[Any]
+    ) -> Iterator[Tap]:
+        """Yield both parts of Σ uₖ xₖ / 2¹⁶, with halves rounded to even. x₀ must be real."""
+        a, b, diagonal = map(flow.register, flow.enter(u[0].re, u[0].im, x[0].re))
+        re, im = [Addend(flow.multiply(a, diagonal))], [Addend(flow.multiply(b, diagonal))]
+        shared = []
+        for left, right in zip(u[1:], x[1:], strict=True):
+            a, b, xr, xi = flow.enter(left.re, left.im, right.re, right.im)
+            shared += multiply_wide(flow, flow.stage(operator.add, xr, xi), flow.register(a))
+            re += multiply_wide(flow, flow.stage(operator.add, a, b), flow.register(xi), -1)
+            im += multiply_wide(flow, flow.stage(operator.sub, b, a), flow.register(xr))
+        k = Addend(add_up(flow, shared, JOINT_WIDTH - 1))
+        totals = [add_up(flow, [k, *addends], JOINT_WIDTH - 1) for addends in (re, im)]
+        for total in totals:
+            yield round_even(flow, total, FRACTION)
+
+    def multiply_conjugate(
+        self, m: Module, flow: Dataflow, t: Any, u: Any, *, imaginary: bool = False
+    ) -> list[Tap]:
+        """Return the real part of t u*, and perhaps its `imaginary` part."""
+        tr, ti, ur, ui = map(flow.register, flow.enter(t.re, t.im, u.re, u.im))
+        parts = [flow.stage(operator.add, flow.multiply(tr, ur), flow.multiply(ti, ui))]
+        if imaginary:
+            parts.append(flow.stage(operator.sub, flow.multiply(ti, ur), flow.multiply(tr, ui)))
+        return parts
