@@ -60,6 +60,10 @@ verilog: $(VENV)/.run ## Verilog with AXI ports, of a BLOCK=tensor-mac or an eng
 	@$(if $(BLOCK)$(CONFIG)$(ARGS),,echo "tmesh: this is the older engine 'default'. For the tensor engine, run: make verilog CONFIG=ecpix5-tensor" >&2)
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG),$(if $(ARGS),,--config default))) $(ARGS)
 
+# ARGS has further options, such as --process asap7. It needs OpenROAD and PDK_ROOT.
+layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier, or of a BLOCK=tensor-partial-trace; see docs/asic.md
+	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(ARGS)
+
 ##@ Install
 
 setup: $(VENV)/.dev ## the tools of the tests and measurements
@@ -99,7 +103,7 @@ $(VENV)/.run: requirements/run.lock pyproject.toml $(VENV)/.uv
 	$(call step,installing tmesh,$(call install,--no-deps --no-build-isolation --editable .))
 	@touch $@
 
-EXTRAS := dev fpga robots pynq docs mutants
+EXTRAS := dev fpga layout robots pynq docs mutants
 $(EXTRAS:%=$(VENV)/.%): $(VENV)/.%: requirements/%.lock $(VENV)/.run
 	$(call step,installing $<,$(call install,--require-hashes -r $<))
 	@touch $@

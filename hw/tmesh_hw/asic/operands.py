@@ -99,13 +99,13 @@ def _draw_units(rng: np.random.Generator, *shape: int) -> FloatArray:
     return np.asarray(vectors / np.linalg.norm(vectors, axis=-1, keepdims=True))
 
 
-def _draw_states(rng: np.random.Generator, count: int, f: int) -> IntArray:
+def draw_states(rng: np.random.Generator, count: int, f: int) -> IntArray:
     """Draw density matrices (count, 2, 2, 2) that fill the Bloch ball evenly."""
     bloch = _draw_units(rng, count, 3) * rng.random((count, 1)) ** (1 / 3)
     return hermitian(density(bloch), f)
 
 
-def _draw_unitaries(rng: np.random.Generator, count: int, f: int) -> IntArray:
+def draw_unitaries(rng: np.random.Generator, count: int, f: int) -> IntArray:
     """Draw dense unitaries (count, 4, 4, 2)."""
     u = np.linalg.qr(rng.normal(size=(count, 4, 4, 2)) @ np.array([1, 1j]))[0]
     return Q(2, f).quantise(np.stack([u.real, u.imag], axis=-1))
@@ -151,11 +151,11 @@ def _rows(component: Any, count: int) -> IntArray:
     rng = np.random.default_rng(0)
     match component:
         case TensorKroneckerBlock():
-            a, b = (pack_hermitian(_draw_states(rng, count, FRACTION)) for _ in range(2))
+            a, b = (pack_hermitian(draw_states(rng, count, FRACTION)) for _ in range(2))
             return rows(a, b, np.zeros(count))
         case TensorMacBlock():
             x = spectra(rng, count, 4, FRACTION + 1)["density matrices"]
-            return rows(x, np.zeros(count), _draw_unitaries(rng, count, FRACTION))
+            return rows(x, np.zeros(count), draw_unitaries(rng, count, FRACTION))
         case TensorJacobiBlock():
             x = spectra(rng, count, 4, FRACTION)["density matrices"]
             return rows(pack_hermitian(x), np.zeros((count, 2)))
@@ -165,13 +165,13 @@ def _rows(component: Any, count: int) -> IntArray:
             return rows(component.triangle(x), np.zeros(count), np.full(count, solver.vectors))
         case Cordic():
             f, top = component.format.f, 1 << component.format.angle
-            entries = _draw_states(rng, count, f)[:, 0, 1] << component.format.fraction - f
+            entries = draw_states(rng, count, f)[:, 0, 1] << component.format.fraction - f
             return rows(entries, rng.integers(-top, top, count), np.arange(count) % 2)
         case ComplexMultiply():
-            pairs = _draw_states(rng, 2 * count, component.width - 2)[:, 0, 1].reshape(count, 4)
+            pairs = draw_states(rng, 2 * count, component.width - 2)[:, 0, 1].reshape(count, 4)
             return rows(pairs, np.zeros(count))
         case Auditor():
-            up = _draw_states(rng, count * OPINIONS, component.f)[:, 0, 0, 0]
+            up = draw_states(rng, count * OPINIONS, component.f)[:, 0, 0, 0]
             z = 2 * up.reshape(count, OPINIONS) - (1 << component.f)
             right = component.model(z, np.full(count, OPINIONS), SQUARINGS)
             last = np.arange(OPINIONS + 1) == OPINIONS
@@ -179,8 +179,8 @@ def _rows(component: Any, count: int) -> IntArray:
             return rows(sent, np.full(len(sent), SQUARINGS), np.tile(last, count))
         case TwoBodyDatapath():
             f = component.config.f
-            x = fixed.block_diagonal(_draw_states(rng, count, f), _draw_states(rng, count, f))
-            return rows(np.full(count, Opcode.EVOLVE), _draw_unitaries(rng, count, f), x)
+            x = fixed.block_diagonal(draw_states(rng, count, f), draw_states(rng, count, f))
+            return rows(np.full(count, Opcode.EVOLVE), draw_unitaries(rng, count, f), x)
         case PatientLane():
             return _lane_rows(rng, count, component.f)
         case RegistrationBlock():

@@ -31,6 +31,13 @@ def asic(
     glitches: Annotated[
         bool, typer.Option("--glitches", help="Also measure each block's energy with cell delays.")
     ] = False,
+    routed: Annotated[
+        bool,
+        typer.Option(
+            "--routed",
+            help="Lay out the manual's designs instead, for hours, and compare the step with C.",
+        ),
+    ] = False,
 ) -> None:
     """Measure the area, clock rate and energy of designs in SG13G2, an open 130 nm ASIC process.
 
@@ -41,6 +48,14 @@ def asic(
     """
     from tmesh_hw.asic.report import BLOCKS, layouts, report
 
+    if routed:
+        if blocks or layout or picture or glitches:
+            raise InvalidInput("--routed has its own designs; for another, run tmesh layout")
+        from tmesh_lab.experiments.layouts import report_layouts
+
+        check_outputs(json_path)
+        write_json(json_path, report_layouts())
+        return
     if layout is not None:
         if picture:
             raise InvalidInput("--layout places no cells, so it cannot draw a --picture")

@@ -25,7 +25,7 @@ class ToolFinding:
 def findings() -> list[ToolFinding]:
     """Look for each program and Python package that T-MESH needs, and return the findings.
 
-    The basic tools come first, and the optional FPGA tools last.
+    The basic tools come first, and the optional tools for FPGAs and ASICs last.
     """
     results = [ToolFinding("python", platform.python_version(), "")]
     for program in ("make", "g++", "perl"):
@@ -45,4 +45,6 @@ def findings() -> list[ToolFinding]:
     for program, package in (("iceprog", "fpga-icestorm"), ("openFPGALoader", "openfpgaloader")):
         remedy = f"Debian: apt-get install {package} (to flash)"
         results.append(ToolFinding(program, shutil.which(program), remedy, required=False))
+    remedy = "github.com/The-OpenROAD-Project/OpenROAD (for tmesh layout)"
+    results.append(ToolFinding("openroad", shutil.which("openroad"), remedy, required=False))
     return results

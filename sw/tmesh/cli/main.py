@@ -16,6 +16,7 @@ from tmesh.cli.genesis import genesis
 from tmesh.cli.glue import glue
 from tmesh.cli.journal import journal
 from tmesh.cli.lab import LabGroup, RootGroup
+from tmesh.cli.layout import layout
 from tmesh.cli.ledger import ledger
 from tmesh.cli.node import node
 from tmesh.cli.option_groups import GroupedCommand
@@ -33,6 +34,7 @@ COMMANDS: dict[Callable[..., object], str] = {
     run: "Run the protocol on the core. Try: tmesh run transaction",
     verilog: "Export the core, or one block, as Verilog.",
     bitstream: "Build the bitstream of an FPGA board.",
+    layout: "Lay a block out as an ASIC, with OpenROAD.",
     board: "Simulate an FPGA board.",
     fuse: "Fuse measurements from files, or estimate poses from a log.",
     testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 5",

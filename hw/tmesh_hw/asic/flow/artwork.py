@@ -1,0 +1,127 @@
+"""The GDS of a layout, and its picture, from its DEF through KLayout."""
+
+from pathlib import Path
+from typing import Any
+
+import klayout.db
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.collections import PolyCollection
+from matplotlib.figure import Figure
+from matplotlib.patches import Patch, Rectangle
+from scipy.spatial import KDTree
+
+from tmesh.support.errors import ToolError
+from tmesh.support.figures import write
+from tmesh_hw.asic.flow.processes import Process
+from tmesh_hw.asic.flow.synthesis import UNITS
+from tmesh_hw.export import TOP
+
+#: KLayout's modes for the shapes of a cell: those of its LEF file, or those of its GDS file.
+_FROM_LEF, _FROM_GDS = 1, 2
+
+#: The key of the property in which an instance has its name.
+_NAME = 1
+
+_UNIT_COLOURS = "#4477aa", "#ee6677", "#228833", "#ccbb44", "#66ccee", "#aa3377"
+_METAL_COLOURS = {2: "#4477aa", 3: "#ee6677", 4: "#228833", 5: "#ccbb44"}
+
+#: The side of the magnified square, in rows of cells.
+_DETAIL_ROWS = 8
+
+
+def write_gds(source: Path, target: Path, process: Process) -> None:
+    """Join the DEF file `source` and the shapes of the library's cells in the GDS file `target`."""
+    layout = _read_def(source, process, has_shapes=True)
+    top = layout.cell(TOP)
+    for cell in map(layout.cell, top.called_cells()):
+        if cell.is_empty():
+            raise ToolError(f"{process.gds} has no shapes for {cell.name}")
+    top.write(str(target))
+
+
+def draw_layout(source: Path, target: Path, process: Process, title: str, is_routed: bool) -> None:
+    """Draw the cells of the DEF file `source` by their unit, and the wires at its centre."""
+    layout = _read_def(source, process, has_shapes=False)
+    figure = Figure(figsize=(11 if is_routed else 6, 6), layout="constrained")
+    figure.suptitle(title)
+    axes = figure.subplots(1, 1 + is_routed, squeeze=False)[0]
+    row_height = _draw_cells(axes[0], layout)
+    if is_routed:
+        centre = layout.cell(TOP).dbbox().center()
+        half = _DETAIL_ROWS * row_height / 2
+        window = klayout.db.DBox(centre, centre).enlarged(half, half)
+        axes[0].add_patch(Rectangle((window.left, window.bottom), 2 * half, 2 * half, fill=False))
+        _draw_wires(axes[1], layout, window)
+    for each in axes:
+        each.set(aspect="equal", xlabel="µm", ylabel="µm")
+    write(figure, target)
+
+
+def _read_def(path: Path, process: Process, *, has_shapes: bool) -> Any:
+    options = klayout.db.LoadLayoutOptions()
+    config = options.lefdef_config
+    config.lef_files = [str(process.find_file(pattern)) for pattern in process.lefs]
+    config.read_lef_with_def = False
+    if has_shapes:
+        config.macro_resolution_mode = _FROM_GDS
+        config.macro_layout_files = [str(process.find_file(process.gds))]
+        config.map_file = str(process.find_file(process.layer_map))
+        config.instance_property_name = None
+    else:
+        config.macro_resolution_mode = _FROM_LEF
+        config.instance_property_name = _NAME
+        config.dbu = 0.0001
+    layout = klayout.db.Layout()
+    layout.read(str(path), options)
+    return layout
+
+
+def _draw_cells(axes: Axes, layout: Any) -> float:
+    """Colour each cell like the nearest register, whose unit is known. Return a row's height."""
+    outline = layout.layer(next(each for each in layout.layer_infos() if each.name == "OUTLINE"))
+    boxes, units = [], []
+    for instance in layout.cell(TOP).each_inst():
+        name = instance.property(_NAME)
+        if name and not name.startswith("FILLER"):  # a via has no name
+            box = instance.dbbox(outline)
+            boxes.append((box.left, box.bottom, box.right, box.top))
+            unit = name.rpartition("_")[0]
+            units.append(UNITS.index(unit) if unit in UNITS else -1)
+    corners = np.array(boxes)[:, [[0, 1], [2, 1], [2, 3], [0, 3]]]
+    centres = corners.mean(axis=1)
+    is_register = np.array(units) >= 0
+    _, nearest = KDTree(centres[is_register]).query(centres)
+    numbers = np.array(units)[is_register][nearest]
+    colours = np.array(_UNIT_COLOURS)[numbers].tolist()
+    axes.add_collection(PolyCollection(list(corners), facecolors=colours, linewidths=0))
+    die = layout.cell(TOP).dbbox()
+    axes.set(xlim=(die.left, die.right), ylim=(die.bottom, die.top))
+    _add_legend(axes, {UNITS[n].replace("_", " "): _UNIT_COLOURS[n] for n in np.unique(numbers)})
+    return float(np.ptp(corners[0, :, 1]))
+
+
+def _draw_wires(axes: Axes, layout: Any, window: Any) -> None:
+    colours = {}
+    for number, colour in _METAL_COLOURS.items():
+        names = f"Metal{number}", f"M{number}"
+        for info in (info for info in layout.layer_infos() if info.name in names):
+            shapes = layout.cell(TOP).begin_shapes_rec_touching(layout.layer(info), window)
+            pieces = klayout.db.Region(shapes).merged().decompose_trapezoids_to_region()
+            outlines = [
+                np.array([(point.x, point.y) for point in piece.each_point_hull()]) * layout.dbu
+                for piece in pieces.each()
+            ]
+            axes.add_collection(
+                PolyCollection(outlines, facecolors=colour, linewidths=0, alpha=0.7)
+            )
+            colours[f"metal {number}"] = colour
+    axes.set(xlim=(window.left, window.right), ylim=(window.bottom, window.top))
+    _add_legend(axes, colours)
+
+
+def _add_legend(axes: Axes, colours: dict[str, str]) -> None:
+    handles = [Patch(color=colour, label=label) for label, colour in colours.items()]
+    axes.legend(
+        handles=handles, loc="lower center", bbox_to_anchor=(0.5, 1), ncols=4, frameon=False
+    )

@@ -1,0 +1,183 @@
+"""A simulator of a layout, in which each cell, each wire and the clock tree have their delays.
+
+Delays are inertial: a cell swallows a pulse that is shorter than its delay. Longer glitches pass,
+and take energy. A register that is clocked too early or too late stores a wrong bit.
+"""
+
+import heapq
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.numeric import IntArray
+from tmesh.support.compiled import compiled
+from tmesh.support.errors import SimulationError
+from tmesh_hw.asic.flow.readers import Delays
+from tmesh_hw.asic.library import CellType
+from tmesh_hw.asic.netlist import Netlist, StandardCell
+from tmesh_hw.asic.simulator import tabulate
+
+#: The kinds of drivers. The clock is input 0 of a register and of a clock gate.
+_LOGIC, _REGISTER, _CLOCK_GATE, _PORT = range(4)
+
+#: The columns of a net: its driver's kind and truth table, the bits at that driver's inputs, the
+#: bit in a clock gate's latch, the net's value, the time at which it will toggle, its toggles so
+#: far, and the time for which it was high, less the time of its last rise.
+_KIND, _TABLE, _INPUTS, _LATCH, _VALUE, _DUE, _TOGGLES, _HIGH = range(8)
+
+#: The columns of a load: the net that its cell drives, its input's number, its wire's delay, and
+#: its cell's delays for a falling and a rising output.
+_TARGET, _PIN, _WIRE, _FALL = range(4)
+
+#: An event holds its time above these bits. They number a net, or after all nets a load.
+_SUBJECT_BITS = 26
+
+
+class DelaySimulator:
+    """Simulates a `netlist` of the cells `library` with its `delays`. Times are in picoseconds.
+
+    Registers start with random bits. `nets` has the index of each net.
+    """
+
+    def __init__(self, netlist: Netlist, library: Mapping[str, CellType], delays: Delays) -> None:
+        self.nets: dict[str, int] = {}
+        self.time = 0
+        self._copies = netlist.copies
+        drivers, loads = [], []
+        for name, cell in netlist.cells.items():
+            for output, kind, inputs, table in _list_outputs(cell, library):
+                target = self.find_net(cell.pins[output])
+                drivers.append((target, kind, table))
+                for number, pin in enumerate(inputs):
+                    times = _find_delays(delays, name, pin, output, kind == _LOGIC or not number)
+                    loads.append((self.find_net(cell.pins[pin]), target, number, *times))
+        for port in netlist.ports:
+            for bit in list_bits(netlist, port):
+                self.find_net(bit)
+
+        self._state = np.zeros((len(self.nets), _HIGH + 1), np.int64)
+        self._state[:, _KIND] = _PORT
+        self._state[:, _DUE] = -1
+        targets, kinds, tables = np.array(drivers, np.uint64).T
+        self._state[targets, _KIND] = kinds
+        self._state[targets, _TABLE] = tables.view(np.int64)
+        by_source = np.array(sorted(loads), np.int32)
+        self._starts = np.searchsorted(by_source[:, 0], np.arange(len(self.nets) + 1))
+        self._loads = by_source[:, 1:].copy()
+        self._events = np.zeros(0, np.int64)
+
+        # All nets start low. Logic that gives a one for zeros toggles at once.
+        random_bits = np.random.default_rng(0).integers(2, size=len(self.nets))
+        is_register = self._state[:, _KIND] == _REGISTER
+        self._toggle(np.flatnonzero(np.where(is_register, random_bits, self._state[:, _TABLE] & 1)))
+
+    def find_net(self, name: str) -> int:
+        """Return the index of the net or the port's bit `name`."""
+        return self.nets.setdefault(self._copies.get(name, name), len(self.nets))
+
+    def read_nets(self, nets: Sequence[int]) -> int:
+        """Return the present bits of `nets` as a number, the lowest first."""
+        return sum(bit << place for place, bit in enumerate(self._state[nets, _VALUE].tolist()))
+
+    def drive_nets(self, nets: Sequence[int], value: int) -> None:
+        """Give the input ports `nets` the bits of `value` now, the lowest first."""
+        changes = value ^ self.read_nets(nets)
+        self._toggle(np.array([net for n, net in enumerate(nets) if changes >> n & 1], np.int64))
+
+    def _toggle(self, nets: IntArray) -> None:
+        self._state[nets, _DUE] = self.time
+        self._events = np.concatenate([self._events, self.time << _SUBJECT_BITS | nets])
+
+    def run_until(self, time: int) -> None:
+        """Simulate all events up to and including `time`."""
+        self._events = _run_events(self._events, time, self._state, self._starts, self._loads)
+        self.time = time
+
+    def count_activity(self) -> IntArray:
+        """Return each net's toggles so far, and the time for which it was high, (nets, 2)."""
+        high = self._state[:, _HIGH] + self._state[:, _VALUE] * self.time
+        return np.column_stack([self._state[:, _TOGGLES], high])
+
+
+def list_bits(netlist: Netlist, port: str) -> list[str]:
+    """Return the names of a port's bits, the lowest first. A missing port has none."""
+    _, width = netlist.ports.get(port, ("", 0))
+    return [port] if width == 1 else [f"{port}[{bit}]" for bit in range(width)]
+
+
+def _list_outputs(
+    cell: StandardCell, library: Mapping[str, CellType]
+) -> Iterator[tuple[str, int, tuple[str, ...], int]]:
+    """Yield each connected output of `cell`, its kind of driver, its inputs and its truth table."""
+    if not cell.pins:  # taps and fillers, which a Liberty file may lack
+        return
+    pins = library[cell.kind].pins
+    for output in (pin for pin in cell.pins if pins[pin].output):
+        if output == "GCLK":
+            yield output, _CLOCK_GATE, ("CLK", "ENA" if "ENA" in pins else "GATE"), 0
+        elif cell.is_clocked:  # any asynchronous input is tied off
+            yield output, _REGISTER, ("CLK", "D"), 0b0011 if output.endswith("N") else 0b1100
+        else:
+            inputs = tuple(pin for pin in pins if not pins[pin].output)
+            rows = tabulate(pins[output].function, inputs)[: 1 << len(inputs)]
+            yield output, _LOGIC, inputs, sum(bit << row for row, bit in enumerate(rows))
+
+
+def _find_delays(
+    delays: Delays, cell: str, pin: str, output: str, has_arc: bool
+) -> tuple[int, int, int]:
+    """Return the delay of the wire to a `pin`, and those from there to a falling and rising output.
+
+    A negative hold time means that the data are late within the cell, so it joins the wire's delay.
+    """
+    name = f"{cell}/{pin}"
+    if name not in delays.wires:
+        raise SimulationError(f"the layout's delays lack the wire to {name}")
+    wire = delays.wires[name] + max(0, -delays.holds.get(name, 0))
+    if has_arc and (cell, pin, output) not in delays.arcs:
+        raise SimulationError(f"the layout's delays lack the arc from {name}")
+    rise, fall = delays.arcs.get((cell, pin, output), (1, 1))
+    return wire, max(fall, 1), max(rise, 1)
+
+
+@compiled
+def _run_events(pending: Any, end: int, state: Any, starts: Any, loads: Any) -> Any:
+    """Handle the events `pending`, and all that they cause, until `end`. Return the later ones."""
+    events = list(pending)
+    heapq.heapify(events)
+
+    def toggle_input(load: int, now: int) -> None:
+        net, pin = loads[load, _TARGET], loads[load, _PIN]
+        state[net, _INPUTS] ^= 1 << pin
+        inputs = state[net, _INPUTS]
+        wanted = state[net, _TABLE] >> inputs & 1
+        if state[net, _KIND] == _REGISTER and (pin or not inputs & 1):
+            return
+        if state[net, _KIND] == _CLOCK_GATE:
+            if not inputs & 1:
+                state[net, _LATCH] = inputs >> 1
+            wanted = inputs & state[net, _LATCH]
+        if wanted == state[net, _VALUE]:
+            state[net, _DUE] = -1
+        elif state[net, _DUE] < 0:
+            state[net, _DUE] = now + loads[load, _FALL + wanted]
+            heapq.heappush(events, state[net, _DUE] << _SUBJECT_BITS | net)
+
+    while events and events[0] >> _SUBJECT_BITS <= end:
+        event = heapq.heappop(events)
+        now, subject = event >> _SUBJECT_BITS, event & (1 << _SUBJECT_BITS) - 1
+        if subject >= len(state):
+            toggle_input(subject - len(state), now)
+        elif state[subject, _DUE] == now:  # otherwise the cell has swallowed this toggle
+            state[subject, _DUE] = -1
+            state[subject, _VALUE] ^= 1
+            state[subject, _TOGGLES] += 1
+            state[subject, _HIGH] += -now if state[subject, _VALUE] else now
+            for load in range(starts[subject], starts[subject + 1]):
+                if loads[load, _WIRE]:
+                    arrival = now + loads[load, _WIRE]
+                    heapq.heappush(events, arrival << _SUBJECT_BITS | len(state) + load)
+                else:
+                    toggle_input(load, now)
+    return np.array(events, np.int64)

@@ -1,0 +1,54 @@
+"""What a user asks of `tmesh layout`."""
+
+import dataclasses
+import re
+from pathlib import Path
+
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+from tmesh_hw.asic.flow.processes import PROCESSES, Process
+
+#: The stages after which a layout may end, each with its name in reports.
+ENDS = {"synthesis": "synthesised", "global": "globally routed", "detail": "routed"}
+
+#: The clocks that a layout may aim at, in MHz.
+_SLOWEST, _FASTEST = 1, 10_000
+
+
+@dataclasses.dataclass(frozen=True)
+class LayoutJob:
+    """The layout of a `block` of ``tmesh verilog``, in a `process`, up to the stage `until`.
+
+    The typical corner must meet a clock of `mhz`. With None, the layout aims at the process's
+    default, and may miss that.
+    """
+
+    block: str
+    process: str = "sg13g2"
+    until: str = "detail"
+    mhz: float | None = None
+
+    def __post_init__(self) -> None:
+        checks.choice("process", self.process, list(PROCESSES))
+        checks.choice("until", self.until, list(ENDS))
+        if self.mhz is not None and not _SLOWEST <= self.mhz <= _FASTEST:
+            raise InvalidInput(
+                f"mhz must lie between {_SLOWEST} and {_FASTEST:,}, not {self.mhz:g}"
+            )
+
+    @property
+    def technology(self) -> Process:
+        """The cells and the files of the `process`."""
+        return PROCESSES[self.process]
+
+    @property
+    def period(self) -> float:
+        """The nanoseconds of the clock that the layout aims at."""
+        return 1000 / (self.mhz or self.technology.default_mhz)
+
+    def name_folder(self, root: Path = Path("build/layout")) -> Path:
+        """Return the default folder, which differs by block, process and last stage."""
+        words = [*re.findall(r"\w+", self.block), self.process]
+        if self.until != "detail":
+            words.append(self.until)
+        return root / "-".join(words)

@@ -1,0 +1,84 @@
+"""Runs one of our scripts in OpenROAD, and passes on its progress."""
+
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+
+from tmesh.support.errors import ToolError
+from tmesh.support.files import write_text
+
+SCRIPTS = Path(__file__).with_name("scripts")
+
+#: A value of a script's variable.
+Setting = str | float | Path | Sequence[Path]
+
+#: The lines of a log that a user sees: those of `show_progress`, and the router's after each pass.
+_PROGRESS = re.compile(r"progress: (?P<text>.*)|.*Number of violations = (?P<violations>\d+)")
+_ERROR = re.compile(r"^(?:\[ERROR .*|Error: .*)", re.MULTILINE)
+
+
+def find_version() -> str:
+    """Return the version of the OpenROAD on the PATH. Raises `ToolError` if there is none."""
+    if not shutil.which("openroad"):
+        raise ToolError(
+            "openroad is not on the PATH: get it from https://github.com/The-OpenROAD-Project/OpenROAD"
+        )
+    done = subprocess.run(["openroad", "-version"], capture_output=True, text=True)
+    if done.returncode:
+        reason = " ".join(done.stderr.split()) or f"status {done.returncode}"
+        raise ToolError(f"openroad does not start: {reason}")
+    return done.stdout.strip()
+
+
+def compose_script(names: Sequence[str], settings: Mapping[str, Setting]) -> str:
+    """Return one script that sets the variables `settings`, and then holds the scripts `names`."""
+    variables = "".join(f"set {key} {_quote(value)}\n" for key, value in settings.items())
+    parts = ((SCRIPTS / f"{name}.tcl").read_text(encoding="utf-8") for name in names)
+    return "\n".join([variables, *parts])
+
+
+def _quote(value: Setting) -> str:
+    """Return `value` as one word of Tcl, in which no character has a special meaning."""
+    if isinstance(value, str | float | int | Path):
+        escaped = re.sub(r'([\\$\[\]"])', r"\\\1", str(value))
+        return f'"{escaped}"'
+    return f"[list {' '.join(map(_quote, value))}]"
+
+
+def run_script(script: str, path: Path, show: Callable[[str], None]) -> None:
+    """Save `script` at `path`, and run it in that folder. Its log gets the suffix ``.log``.
+
+    `show` gets each line of progress. Raises `ToolError` with the log's first error.
+    """
+    write_text(path, script)
+    log = path.with_suffix(".log")
+    threads = str(len(os.sched_getaffinity(0)))
+    command = ["openroad", "-no_init", "-no_splash", "-threads", threads, "-exit", path.name]
+    with (
+        log.open("w", encoding="utf-8", buffering=1) as file,
+        subprocess.Popen(
+            command,
+            cwd=path.parent,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+            errors="replace",
+        ) as process,
+    ):
+        assert process.stdout is not None
+        try:
+            for line in process.stdout:
+                file.write(line)
+                if progress := _PROGRESS.match(line):
+                    show(progress["text"] or f"{int(progress['violations']):,} violations are left")
+        except BaseException:  # after Ctrl-C, no router may go on writing into the folder
+            process.kill()
+            raise
+    error = _ERROR.search(log.read_text(encoding="utf-8"))
+    if process.returncode or error:
+        reason = error[0] if error else f"it ended with status {process.returncode}"
+        raise ToolError(f"OpenROAD failed: {reason}; see {log}")

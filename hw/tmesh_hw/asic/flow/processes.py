@@ -1,0 +1,104 @@
+"""The processes in which a block can be laid out, and where their files lie."""
+
+import dataclasses
+import os
+from collections.abc import Mapping
+from pathlib import Path
+
+from tmesh.support.errors import NotSupported
+from tmesh_hw.asic.mapping import ASAP7_CELLS, SG13G2_CELLS, SpecialCells
+
+
+@dataclasses.dataclass(frozen=True)
+class Process:
+    """A process with its library of cells. The script `name`.tcl has its tracks, grid and wires.
+
+    Attributes
+    ----------
+    folder: its folder in PDK_ROOT. `source` tells where to get that.
+    slow_cells: patterns of cells that synthesis must not choose.
+    corners: the Liberty file of each corner, the typical one first.
+    lefs: the LEF files of the layers and of the cells.
+    extraction_rules: the file from which OpenROAD computes the wires' capacitances.
+    gds, layer_map: the cells' shapes, and the layers' numbers, if the process has a foundry.
+    unit: the nanoseconds of the Liberty files' unit of time.
+    default_mhz: the clock that a layout aims at, unless the user names one.
+
+    Files are given as patterns, and may lie anywhere in the `folder`.
+    """
+
+    name: str
+    title: str
+    folder: str
+    source: str
+    cells: SpecialCells
+    slow_cells: tuple[str, ...]
+    corners: Mapping[str, str]
+    lefs: tuple[str, str]
+    extraction_rules: str
+    unit: float
+    default_mhz: float
+    has_antenna_rules: bool = False
+    gds: str = ""
+    layer_map: str = ""
+
+    def find_file(self, pattern: str) -> Path:
+        """Return the process's file that matches `pattern`. Raises `NotSupported` if none does."""
+        root = os.environ.get("PDK_ROOT", "")
+        matches = sorted(Path(root, self.folder).rglob(pattern)) if root else []
+        if not matches:
+            raise NotSupported(
+                f"{self.title} needs {pattern} in $PDK_ROOT/{self.folder}: {self.source}"
+            )
+        return matches[0].resolve()
+
+    def find_liberty(self, corner: str = "typical") -> Path:
+        """Return the Liberty file of a `corner`."""
+        return self.find_file(self.corners[corner])
+
+    def list_files(self) -> list[Path]:
+        """Return all files that a layout reads."""
+        patterns = *self.corners.values(), *self.lefs, self.extraction_rules
+        optional = filter(None, (self.gds, self.layer_map))
+        return [self.find_file(pattern) for pattern in (*patterns, *optional)]
+
+
+SG13G2 = Process(
+    name="sg13g2",
+    title="SG13G2",
+    folder="ihp-sg13g2",
+    source="set PDK_ROOT to a checkout of IHP-Open-PDK",
+    cells=SG13G2_CELLS,
+    # ABC maps without regard to loads, and these cells are far slower under one.
+    slow_cells=tuple(
+        f"sg13g2_{kind}*" for kind in ("dly", "a221oi", "o21ai", "nor3", "nor4", "nand4", "mux4")
+    ),
+    corners={
+        "typical": "sg13g2_stdcell_typ_1p20V_25C.lib",
+        "slow": "sg13g2_stdcell_slow_1p08V_125C.lib",
+        "fast": "sg13g2_stdcell_fast_1p32V_m40C.lib",
+    },
+    lefs=("sg13g2_tech.lef", "sg13g2_stdcell.lef"),
+    extraction_rules="IHP_rcx_patterns.rules",
+    unit=1.0,
+    default_mhz=300,
+    has_antenna_rules=True,
+    gds="sg13g2_stdcell.gds",
+    layer_map="sg13g2.map",
+)
+
+ASAP7 = Process(
+    name="asap7",
+    title="ASAP7",
+    folder="asap7",
+    source="docs/asic.md tells how to fill that folder",
+    cells=ASAP7_CELLS,
+    slow_cells=("HB*",),
+    corners={"typical": "asap7_rvt_tt_routing.lib", "slow": "asap7_rvt_ss_routing.lib"},
+    lefs=("asap7_tech_1x_201209.lef", "asap7sc7p5t_28_R_1x_220121a.lef"),
+    extraction_rules="rcx_patterns.rules",
+    unit=1e-3,
+    default_mhz=1600,
+)
+
+PROCESSES = {process.name: process for process in (SG13G2, ASAP7)}

@@ -1,0 +1,89 @@
+# What all stages share. Each runs in its own process, with the cells of one corner.
+#
+# `tmesh layout` sets these variables, and then reads the script of the process:
+#   corner, liberty   the corner's name and its Liberty file
+#   lefs, rules       the LEF files, and the rules for extraction
+#   period            the clock's period, in the Liberty file's unit of time
+#   input, output     the database that the stage reads, and the one that it writes
+
+read_liberty $liberty
+
+# `tmesh layout` shows these lines while a stage runs.
+proc show_progress {text} {
+  puts "progress: $text"
+  flush stdout
+}
+
+proc show_slacks {what} {
+  set setup [format %.4g [worst_slack -max]]
+  set hold [format %.4g [worst_slack -min]]
+  show_progress "$what: the slack is $setup $::time_unit for setup, and $hold $::time_unit for hold"
+}
+
+# Write a flat dictionary of numbers as JSON.
+proc write_figures {path figures} {
+  set entries {}
+  dict for {key value} $figures {
+    lappend entries "\"$key\": $value"
+  }
+  set file [open $path w]
+  puts $file "{[join $entries {, }]}"
+  close $file
+}
+
+proc read_netlist {} {
+  foreach lef $::lefs {
+    read_lef $lef
+  }
+  read_verilog synthesised.v
+  link_design tmesh
+}
+
+# The ports lead to registers outside, on the clock `outside`. These take a tenth of the period.
+# A `stretch` lengthens the period, but leaves that time as it is.
+proc constrain_design {{stretch 1}} {
+  create_clock -name aclk -period [expr {$::period * $stretch}] [get_ports aclk]
+  create_clock -name outside -period [expr {$::period * $stretch}]
+  set_input_delay -clock outside [expr {$::period / 10.0}] [all_inputs -no_clocks]
+  set_output_delay -clock outside [expr {$::period / 10.0}] [all_outputs]
+  set_driving_cell -lib_cell $::port_driver [all_inputs -no_clocks]
+  set_load $::port_load [all_outputs]
+  set_dont_use $::unused_cells
+}
+
+# Return the time at which the clock rises at each register. A register without a clock has none.
+proc list_clock_arrivals {} {
+  set arrivals {}
+  foreach pin [all_registers -edge_triggered -clock_pins] {
+    set paths [[lindex [$pin vertices] 0] path_iterator rise max]
+    if {[$paths has_next]} {
+      lappend arrivals [sta::time_sta_ui [[$paths next] arrival]]
+    }
+    $paths finish
+  }
+  return $arrivals
+}
+
+# Time the real clock tree, and give the registers outside its mean latency. Return that latency.
+proc propagate_clock {} {
+  set_propagated_clock aclk
+  worst_slack -max
+  set arrivals [list_clock_arrivals]
+  set latency [expr {[tcl::mathop::+ {*}$arrivals] / [llength $arrivals]}]
+  set_clock_latency -source $latency outside
+  return $latency
+}
+
+# The router's search for pin access takes many times as long wherever two cells touch.
+proc pad_cells {} {
+  set_placement_padding -global -right 1
+}
+
+# Leave a part of each layer's tracks free, and most of the two lowest ones, which reach the pins.
+proc choose_layers {} {
+  set_routing_layers -signal $::signal_layers -clock $::clock_layers
+  set_global_routing_layer_adjustment $::signal_layers $::track_reserve
+  foreach layer $::lowest_layers {
+    set_global_routing_layer_adjustment $layer $::lowest_track_reserve
+  }
+}

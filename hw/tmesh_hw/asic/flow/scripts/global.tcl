@@ -1,0 +1,17 @@
+# Give each net its layers and its rough way, and estimate the wires from these.
+
+read_db $input
+constrain_design
+describe_wires
+choose_layers
+pad_cells
+
+estimate_parasitics -placement
+propagate_clock
+global_route -congestion_iterations 30 -allow_congestion -verbose
+if {$diode ne ""} {
+  repair_antennas $diode -iterations 3 -ratio_margin 20 -allow_congestion
+}
+estimate_parasitics -global_routing -spef_file estimated.spef
+show_slacks "with estimated wires"
+write_db $output

@@ -1,0 +1,16 @@
+# Resize and buffer the paths that miss the clock at the typical corner.
+
+read_db $input
+constrain_design
+describe_wires
+pad_cells
+
+estimate_parasitics -placement
+propagate_clock
+show_slacks "before the repair"
+# The margin covers the error of estimated wires.
+repair_timing -setup -setup_margin [expr {$period * 0.03}] -skip_last_gasp -verbose
+detailed_placement
+estimate_parasitics -placement
+show_slacks "after it"
+write_db $output

@@ -1,0 +1,25 @@
+# Time one corner, with the wires of the file `wires`. Without one, the clock is ideal too.
+
+if {$wires eq ""} {
+  read_netlist
+  constrain_design
+  worst_slack -max
+  set latency 0
+} else {
+  read_db $input
+  constrain_design
+  read_spef $wires
+  set latency [propagate_clock]
+}
+
+write_figures timing-$corner.json [dict create \
+  setup [worst_slack -max] \
+  hold [worst_slack -min] \
+  latency $latency \
+  clocked_registers [llength [list_clock_arrivals]] \
+  slow_edges [sta::max_slew_violation_count]]
+report_checks -path_delay min_max -fields {fanout capacitance slew} -format full_clock_expanded \
+  -digits 3 > timing-$corner.txt
+if {$wires ne "" && $corner eq "typical"} {
+  write_sdf -digits 3 -no_timestamp layout.sdf
+}

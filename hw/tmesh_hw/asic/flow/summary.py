@@ -1,0 +1,171 @@
+"""The report of a layout: its figures, and the verdict of each check."""
+
+import dataclasses
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from tmesh_hw.asic.flow.job import ENDS, LayoutJob
+from tmesh_hw.asic.flow.readers import read_figures, read_overflow, read_power
+
+#: What each last stage leaves out.
+_LIMITS = {
+    "synthesis": "There are no wires yet, and the clock is ideal.",
+    "global": "The wires are estimated, and no rule of the router is checked.",
+    "detail": "A foundry's own rule check has not run.",
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class CornerTiming:
+    """The timing of one corner, with the ports. Times are in ns.
+
+    period: the shortest period of the clock that meets each setup time.
+    hold_slack: negative if a path is too short, which no slower clock mends.
+    latency: the mean delay of the clock tree.
+    clocked_registers: the registers that the clock reaches. No other is timed.
+    slow_edges: the pins whose edges are slower than the library allows.
+    """
+
+    period: float
+    hold_slack: float
+    latency: float
+    clocked_registers: int
+    slow_edges: int
+
+    @property
+    def mhz(self) -> float:
+        """The highest clock."""
+        return 1000 / self.period
+
+
+class Check(NamedTuple):
+    """A check of a layout: what it concerns, what it found, and its verdict."""
+
+    subject: str
+    finding: str
+    has_passed: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class LayoutReport:
+    """The figures of a `job`, which the version `openroad` has run. Areas are in µm².
+
+    `operation_ns` is the time between two operations at the typical corner's highest clock.
+    `operation_nj` has an operation's energy there: of the registers, the logic and the clock tree,
+    and their total. Both are missing without a simulation, as `die_um2` is without a placement.
+    """
+
+    job: LayoutJob
+    openroad: str
+    cells: int
+    registers: int
+    cell_um2: float
+    corners: dict[str, CornerTiming]
+    checks: list[Check]
+    die_um2: float | None = None
+    operation_ns: float | None = None
+    operation_nj: dict[str, float] | None = None
+
+    @property
+    def failures(self) -> list[str]:
+        """A phrase for each failed check."""
+        return [f"{each.subject}: {each.finding}" for each in self.checks if not each.has_passed]
+
+    def format_json(self) -> str:
+        """Return the report for programs."""
+        checks = [check._asdict() for check in self.checks]
+        return json.dumps(dataclasses.asdict(self) | {"checks": checks}, indent=2) + "\n"
+
+    def format_markdown(self) -> str:
+        """Return the report for people."""
+        return "\n".join(self._list_lines()) + "\n"
+
+    def _list_lines(self) -> Iterator[str]:
+        job = self.job
+        yield f"# {job.block} in {job.technology.title}, {ENDS[job.until]}\n"
+        yield f"OpenROAD {self.openroad} aimed at {1000 / job.period:,.0f} MHz."
+        yield _LIMITS[job.until]
+        yield "\n| figure | value |\n|---|--:|"
+        yield f"| cells | {self.cells:,} |"
+        yield f"| registers among them | {self.registers:,} |"
+        yield f"| area of the cells, µm² | {self.cell_um2:,.0f} |"
+        if self.die_um2:
+            yield f"| area of the die, µm² | {self.die_um2:,.0f} |"
+        for name, corner in self.corners.items():
+            yield f"| highest clock at the {name} corner, MHz | {corner.mhz:,.0f} |"
+        slow_edges = max(corner.slow_edges for corner in self.corners.values())
+        yield f"| pins beyond the library's slowest edge, at the worst corner | {slow_edges:,} |"
+        if self.operation_ns and self.operation_nj:
+            yield f"| ns between operations, at the typical corner | {self.operation_ns:,.2f} |"
+            for part, energy in self.operation_nj.items():
+                yield f"| an operation's energy, {part}, pJ | {1000 * energy:,.1f} |"
+        yield "\n| check | finding | verdict |\n|---|---|---|"
+        for subject, finding, has_passed in self.checks:
+            yield f"| {subject} | {finding} | {'passed' if has_passed else '**FAILED**'} |"
+
+
+def read_timing(job: LayoutJob, folder: Path, corner: str) -> CornerTiming:
+    """Return the timing that the stages of `job` have found at a `corner`."""
+    keys = "setup", "hold", "latency", "clocked_registers", "slow_edges"
+    setup, hold, latency, clocked, slow_edges = read_figures(
+        folder / f"timing-{corner}.json", *keys
+    )
+    unit = job.technology.unit
+    period = job.period - setup * unit
+    return CornerTiming(period, hold * unit, latency * unit, int(clocked), int(slow_edges))
+
+
+def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
+    """Collect the figures that the stages of `job` have left in `folder`, and judge them."""
+    cells, area, registers = read_figures(
+        folder / "synthesis.json", "cells", "cell_um2", "registers"
+    )
+    corners = {name: read_timing(job, folder, name) for name in job.technology.corners}
+    checks = list(_check_timing(job, corners, int(registers)))
+    report = LayoutReport(job, openroad, int(cells), int(registers), area, corners, checks)
+    if job.until == "synthesis":
+        return report
+
+    cells, area, die = read_figures(folder / "size.json", "cells", "cell_um2", "die_um2")
+    keys = "beats", "right_beats", "operations", "cycles", "period_ps"
+    beats, right, operations, cycles, period = read_figures(folder / "simulation.json", *keys)
+    simulation = Check("simulation", f"{right:.0f} of {beats:.0f} beats are right", right == beats)
+    checks = [*checks, *_check_wires(job, folder), simulation]
+    report = dataclasses.replace(
+        report, cells=int(cells), cell_um2=area, die_um2=die, checks=checks
+    )
+    if not simulation.has_passed:
+        return report
+    time = cycles / operations * period / 1000
+    energies = {part: watts * time for part, watts in read_power(folder / "power.txt").items()}
+    return dataclasses.replace(report, operation_ns=time, operation_nj=energies)
+
+
+def _check_timing(
+    job: LayoutJob, corners: dict[str, CornerTiming], registers: int
+) -> Iterator[Check]:
+    clocked = min(corner.clocked_registers for corner in corners.values())
+    yield Check("clock", f"it reaches {clocked:,} of {registers:,} registers", clocked == registers)
+    if job.mhz is not None:
+        finding = f"{corners['typical'].mhz:,.1f} MHz, where {job.mhz:,g} are asked for"
+        yield Check("setup at the typical corner", finding, corners["typical"].period <= job.period)
+    if job.until != "synthesis":
+        for name, corner in corners.items():
+            finding = f"the slack is {1000 * corner.hold_slack:,.1f} ps"
+            yield Check(f"hold at the {name} corner", finding, corner.hold_slack >= 0)
+
+
+def _check_wires(job: LayoutJob, folder: Path) -> Iterator[Check]:
+    if job.until == "global":
+        overflow = read_overflow(folder / "global.log")
+        yield Check("congestion", f"{overflow:,} wires lack a track", overflow == 0)
+        return
+    (is_routed,) = read_figures(folder / "extract.json", "is_routed")
+    yield Check("nets", "all are routed" if is_routed else "some are not routed", bool(is_routed))
+    (violations,) = read_figures(folder / "detail.json", "violations")
+    yield Check("the router's rules", f"{violations:,.0f} violations", violations == 0)
+    if job.technology.has_antenna_rules:
+        (antennas,) = read_figures(folder / "extract.json", "antennas")
+        yield Check("antennas", f"{antennas:,.0f} violations", antennas == 0)

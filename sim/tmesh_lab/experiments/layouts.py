@@ -1,0 +1,83 @@
+"""`tmesh measure asic --routed`: the layouts of the manual, and the step beside tuned C."""
+
+import dataclasses
+import sys
+from typing import Any
+
+from tmesh.support.errors import ToolError
+from tmesh_hw.asic.flow.job import ENDS, LayoutJob
+from tmesh_hw.asic.flow.stages import lay_out
+from tmesh_hw.asic.flow.summary import LayoutReport
+from tmesh_lab.experiments.engine_peers import plan_pairs_in_c
+from tmesh_lab.experiments.engine_speed import list_calls
+from tmesh_lab.experiments.workloads import time_call
+
+JOBS = (
+    LayoutJob("complex-multiplier width=18", "sg13g2", mhz=350),
+    LayoutJob("tensor-partial-trace", "sg13g2", mhz=300),
+    LayoutJob("tensor-step interval=16", "sg13g2", mhz=280),
+    LayoutJob("tensor-jacobi lanes=1", "sg13g2", "global"),
+    LayoutJob("tensor-step interval=16", "asap7", mhz=1800),
+    LayoutJob("tensor-step", "asap7", "synthesis"),
+    LayoutJob("tensor-step", "asap7", "global"),
+    LayoutJob("tensor-step lanes=2", "asap7", "global"),
+)
+
+#: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.
+_PAIRS = 32, 64, 256, 1024
+_TURNS = 50
+
+#: The watts that one core of a processor is assumed to take.
+_CORE_WATTS = 3
+
+
+def report_layouts() -> dict[str, Any]:
+    """Lay out each of `JOBS`, or resume it. Print Markdown tables, and return their figures."""
+    reports = []
+    for job in JOBS:
+        report = lay_out(job, job.name_folder(), lambda line: print(line, file=sys.stderr))
+        if report.failures:
+            raise ToolError(f"{job.name_folder()}: {'; '.join(report.failures)}")
+        reports.append(report)
+    c_ns = time_step_in_c()
+    _print_layouts(reports)
+    _print_steps(reports, c_ns)
+    return {"layouts": [dataclasses.asdict(report) for report in reports], "c_ns": c_ns}
+
+
+def time_step_in_c() -> float:
+    """Return the least nanoseconds of a step on separate pairs, in tuned C on one core."""
+    times = []
+    for pairs in _PAIRS:
+        _, call, *_ = list_calls(pairs, 1, seed=0)
+        peer = plan_pairs_in_c(*call.operands)
+        times += [1e9 * time_call(peer.run) / call.operations for _ in range(_TURNS)]
+    return min(times)
+
+
+def _print_layouts(reports: list[LayoutReport]) -> None:
+    print("| block | process and stage | MHz, typical | MHz, slow | cells, µm² | registers | pJ |")
+    print("|---|---|--:|--:|--:|--:|--:|")
+    for report in reports:
+        job = report.job
+        energy = f"{1000 * report.operation_nj['total']:,.0f}" if report.operation_nj else "–"
+        cells = (
+            f"`{job.block}`",
+            f"{job.technology.title}, {ENDS[job.until]}",
+            *(f"{report.corners[corner].mhz:,.0f}" for corner in ("typical", "slow")),
+            f"{report.cell_um2:,.0f}",
+            f"{report.registers:,}",
+            energy,
+        )
+        print(f"| {' | '.join(cells)} |")
+
+
+def _print_steps(reports: list[LayoutReport], c_ns: float) -> None:
+    print("\n| a step on separate pairs | ns | nJ | speed, with C as 1 |\n|---|--:|--:|--:|")
+    print(f"| tuned C | {c_ns:.2f} | {_CORE_WATTS * c_ns:.2f} | 1.00 |")
+    for report in reports:
+        job = report.job
+        if job.block.startswith("tensor-step") and report.operation_ns and report.operation_nj:
+            figures = report.operation_ns, report.operation_nj["total"], c_ns / report.operation_ns
+            label = f"`{job.block}` in {job.technology.title}"
+            print(f"| {label} |", *(f"{figure:.2f} |" for figure in figures))

@@ -1,0 +1,51 @@
+"""`tmesh layout`: the routed and checked ASIC layout of a block."""
+
+import sys
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.entry import Interrupted
+from tmesh.support.text import escape_controls
+
+
+def layout(
+    block: Annotated[
+        str, typer.Argument(help="A block, as for `tmesh verilog`: 'tensor-step interval=16'.")
+    ],
+    process: Annotated[
+        str, typer.Option(help="sg13g2, IHP's 130 nm; or asap7, a model of 7 nm without a foundry.")
+    ] = "sg13g2",
+    mhz: Annotated[
+        float | None,
+        typer.Option(
+            help="The clock that the typical corner must meet. If omitted, the layout aims at 300 "
+            "in sg13g2 and at 1,600 in asap7, and reports the clock that it reaches."
+        ),
+    ] = None,
+    until: Annotated[
+        str, typer.Option(help="The last stage: synthesis, global for global routing, or detail.")
+    ] = "detail",
+    folder: Annotated[
+        Path | None, typer.Option(help="Folder for the files. Default: one in build/layout.")
+    ] = None,
+) -> int:
+    """Lay a block out as an ASIC with OpenROAD, and check its timing, its wires and its bits.
+
+    The environment variable PDK_ROOT names the folder with the process. After an interruption, the
+    same command resumes. The status is 1 if a check fails.
+    """
+    from tmesh_hw.asic.flow.job import LayoutJob
+    from tmesh_hw.asic.flow.stages import lay_out
+
+    job = LayoutJob(" ".join(block.split()), process, until, mhz)
+    folder = folder or job.name_folder()
+    try:
+        report = lay_out(job, folder, lambda line: print(line, flush=True))
+    except KeyboardInterrupt:
+        raise Interrupted("the finished stages are kept; the same command resumes") from None
+    print(f"\n{report.format_markdown()}\nThe files are in {escape_controls(str(folder))}")
+    if report.failures:
+        print(f"tmesh: the layout fails its checks: {'; '.join(report.failures)}", file=sys.stderr)
+    return int(bool(report.failures))
