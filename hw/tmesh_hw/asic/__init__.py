@@ -1,1 +1,1 @@
-"""Measures the area and timing of the core's blocks as ASICs, in an open fabrication process."""
+"""The core as an ASIC: estimates after placement, and routed layouts in `flow`."""

@@ -1,6 +1,8 @@
 """`tmesh measure asic`: area, clock rate and energy of designs in IHP's SG13G2 ASIC process."""
 
+import functools
 import json
+import operator
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -168,16 +170,15 @@ def report(
 
 
 def _print_engine(row: dict[str, Any]) -> None:
-    """Print an engine's figures in both libraries, and where its energy goes in SG13G2."""
+    """Print an engine's figures in SG13G2, and where its energy goes."""
     print(f"\n{row['block']} has {row['macros']} macros, and meets the hold times of both corners.")
     print("Its energies are lower bounds, since they leave out glitches.")
-    print("ASAP7 is a predictive library, here without memories, wires or a clock tree.\n")
-    print("| simulated | SG13G2 | ASAP7 |\n|---|--:|--:|")
+    if row["asap7"]:
+        print("The JSON file also has figures in ASAP7, without memories, wires or a clock tree.")
+    print("\n| simulated | SG13G2 |\n|---|--:|")
     for label, (keys, digits) in _FIGURES.items():
-        values = [row, row["asap7"]]
-        for key in keys.split():
-            values = [value and value.get(key) for value in values]
-        print(f"| {label} |", *(f"{x:,.{digits}f} |" if x else "– |" for x in values))
+        value = functools.reduce(operator.getitem, keys.split(), row)
+        print(f"| {label} | {value:,.{digits}f} |")
     print("\n| nJ in SG13G2 | step | step with a stored unitary | spectrum |\n|---|--:|--:|--:|")
     works = row["step"], row["unitary_step"], row["spectrum"]
     for split in ("blocks", "parts"):

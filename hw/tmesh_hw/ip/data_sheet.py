@@ -178,10 +178,13 @@ def _describe_pace(packets: Packets, vendor: str) -> Iterator[str]:
     interval, latency, operands = pace(packets.component)
     interval = max(interval, operands * beats["i"], beats["o"])
     if vendor == StandardCells.name and isinstance(packets.component, PatientBlock):
-        saved = latency - packets.component.count_latency(StandardCells())
-        latency -= saved
-        if saved:
-            yield f"Sums in carry-save form make this form {saved} clocks shorter than the others."
+        usual = latency
+        latency = packets.component.count_latency(StandardCells())
+        if latency != usual:
+            yield (
+                "**This form has other stages than those for FPGAs**, whose latency at the ports "
+                f"is {max(usual, Packets.MIN_WAIT) + _PORT_LATENCY} clocks."
+            )
     if operands > 1:
         yield f"The following times are for an operation of {operands} operands."
     yield (

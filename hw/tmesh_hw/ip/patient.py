@@ -32,6 +32,10 @@ class PatientBlock(wiring.Component):
     #: must be at least 2, and `Packets` then relies on its credits.
     is_wide = False
 
+    #: Whether the block computes on its inputs in their own cycle. The ports clip the numbers in
+    #: that cycle too, so a vendor may put a register in between.
+    has_bare_inputs = False
+
     def __init__(self, block: Any, operand: Any = None, result: Any = None, **ports: Any) -> None:
         self.block, self.interval = block, block.interval
         self.latency = block.latency + Queue.latency
@@ -43,7 +47,10 @@ class PatientBlock(wiring.Component):
         """Return the latency with the arithmetic of the vendor of `platform`."""
         if hasattr(self.block, "count_latency"):
             return self.block.count_latency(platform) + Queue.latency
-        return self.latency
+        return self.latency + self._count_input_stages(platform)
+
+    def _count_input_stages(self, platform: Any) -> int:
+        return int(self.has_bare_inputs and vendor_of(platform).stages_bare_inputs)
 
     def count_in_flight(self, platform: Any) -> int:
         """Return the most operands whose results have not left. The full rate needs them all."""
@@ -63,6 +70,11 @@ class PatientBlock(wiring.Component):
         m.submodules.results = results
         wiring.connect(m, results.o, wiring.flipped(self.o))
         owed, takes = Signal(range(credits + 1)), block.i.valid
+        operand = self.i.payload
+        if self._count_input_stages(platform):
+            takes = Signal()
+            m.d.sync += block.i.valid.eq(takes)
+            operand = vendor_of(platform).delay_line(m, operand, 1)
         m.d.sync += owed.eq(owed + takes - (self.o.valid & self.o.ready))
         since = delay_pulse(m, takes, block.interval)
         if self.is_wide and vendor_of(platform).tunes_handshakes:
@@ -72,7 +84,7 @@ class PatientBlock(wiring.Component):
             m.d.comb += self.i.ready.eq((owed < credits) & ~since[1 : block.interval].any())
         m.d.comb += [
             takes.eq(self.i.valid & self.i.ready),
-            block.i.payload.eq(self.i.payload),
+            block.i.payload.eq(operand),
             results.i.payload.eq(block.o.payload),
             results.i.valid.eq(block.o.valid),
         ]

@@ -21,8 +21,8 @@ _UNROUTED = (
 
 _FOR_CELLS = (
     "This form is for an ASIC: its multipliers and adders are plain gates, and its queues are "
-    "registers. `tmesh layout` routes it with its default beats, and reports its area, clock and "
-    "energy. The period in the `.sdc` file is only a start."
+    "registers. If each operand has one result, `tmesh layout` routes the block with its default "
+    "beats, and reports its area, clock and energy. The period in the `.sdc` file is only a start."
 )
 
 _ROUTED = """\

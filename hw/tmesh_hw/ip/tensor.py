@@ -76,6 +76,8 @@ class TensorMacBlock(PatientBlock):
 class TensorPartialTraceBlock(PatientBlock):
     """A `TensorPartialTrace`, whose operand is the result of a `TensorMacBlock`."""
 
+    has_bare_inputs = True
+
     def __init__(self) -> None:
         qubit = label_entries(TRACE_WIDTH, PACKED[2])
         result = struct(first=qubit, second=qubit, saturated=1)

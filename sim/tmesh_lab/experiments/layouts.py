@@ -14,13 +14,8 @@ from tmesh_lab.experiments.workloads import time_call
 
 JOBS = (
     LayoutJob("complex-multiplier width=18", "sg13g2", mhz=350),
-    LayoutJob("tensor-partial-trace", "sg13g2", mhz=300),
-    LayoutJob("tensor-step interval=16", "sg13g2", mhz=280),
-    LayoutJob("tensor-jacobi lanes=1", "sg13g2", "global"),
-    LayoutJob("tensor-step interval=16", "asap7", mhz=1800),
     LayoutJob("tensor-step", "asap7", "synthesis"),
     LayoutJob("tensor-step", "asap7", "global"),
-    LayoutJob("tensor-step lanes=2", "asap7", "global"),
 )
 
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.

@@ -76,9 +76,15 @@ proc global_route {args} {puts "Total  900  300  33.33%  0 /  0 / [planted OVERF
 
 proc write_db {path} {write_file $path ""}
 proc write_spef {path} {write_file $path ""}
-proc estimate_parasitics {kind {option ""} {path estimated.spef}} {write_file $path ""}
+proc estimate_parasitics {kind {option ""} {path estimated.spef}} {
+  unknown estimate_parasitics $kind
+  write_file $path ""
+}
 proc write_verilog {args} {file copy -force synthesised.v layout.v}
 
+proc report_activity_annotation {} {
+  puts "saif [expr {[regexp -all {\(TC } [read_file activity.saif]] - [planted UNANNOTATED 0]}]"
+}
 proc report_power {args} {
   foreach {group watts} {Sequential 1e-3 Combinational 2e-3 Clock 3e-3 Total 6e-3} {
     write_file power.txt "$group 0 0 0 $watts 10.0%" a

@@ -58,7 +58,9 @@ def test_a_layout_has_its_files_and_a_report_of_what_the_tools_said(finished):
     assert report["corners"].keys() == {"typical", "slow", "fast"}
     assert report["operation_ns"] == pytest.approx(3.334)  # one product in each cycle of 300 MHz
     assert report["operation_nj"]["total"] == pytest.approx(6e-3 * 3.334)
-    assert "| simulation | 62 of 62 beats are right | passed |" in (finished / "report.md").read_text()
+    assert (
+        "| simulation | 62 of 62 beats are right | passed |" in (finished / "report.md").read_text()
+    )
     assert (finished / "layout.png").stat().st_size > 5000
     layout = klayout.db.Layout()
     layout.read(str(finished / "layout.gds"))
@@ -85,6 +87,15 @@ def test_the_scripts_name_only_cells_and_layers_that_the_process_has(name, folde
     assert libraries == {str(process.find_liberty(corner)) for corner in process.corners}
 
 
+def test_no_repair_sees_a_clock_tree_without_its_wires(finished):
+    """OpenROAD estimates no wires for a clock that is still ideal."""
+    stages = (finished / "calls.txt").read_text().split("read_liberty")
+    repairs = [stage for stage in stages if "repair_timing" in stage]
+    assert len(repairs) == 4
+    for stage in repairs:
+        assert stage.index("set_propagated_clock") < stage.index("estimate_parasitics")
+
+
 @pytest.mark.parametrize(
     ("fault", "value", "stage", "options", "finding"),
     [
@@ -107,6 +118,13 @@ def test_a_planted_fault_fails_the_command(
     (line,) = capsys.readouterr().err.splitlines()
     assert finding in line
     assert (folder / "report.md").read_text().count("FAILED") == 1
+
+
+def test_no_energy_is_reported_from_guessed_activity(folder, monkeypatch, capsys):
+    monkeypatch.setenv("FAULT_UNANNOTATED", "1")
+    (folder / "power.done").unlink()
+    assert main(["layout", BLOCK, f"--folder={folder}"]) == 2
+    assert "lacks the activity of some pins" in capsys.readouterr().err
 
 
 def test_a_layout_resumes_at_the_stage_that_failed(folder, monkeypatch, capsys):
@@ -184,7 +202,9 @@ write_db hold-typical.odb
 def test_openroad_routes_a_block_and_finds_a_late_clock(tmp_path, capsys):
     command = ["layout", BLOCK, "--mhz=200", f"--folder={tmp_path}"]
     assert main(command) == 0
-    (tmp_path / "plant.tcl").write_text(LATE_CLOCK.format(liberty=PROCESSES["sg13g2"].find_liberty()))
+    (tmp_path / "plant.tcl").write_text(
+        LATE_CLOCK.format(liberty=PROCESSES["sg13g2"].find_liberty())
+    )
     subprocess.run(["openroad", "-no_init", "-exit", "plant.tcl"], cwd=tmp_path, check=True)
     (tmp_path / "global.done").unlink()
     assert main(command) == 1

@@ -71,7 +71,6 @@ def _read_def(path: Path, process: Process, *, has_shapes: bool) -> Any:
     else:
         config.macro_resolution_mode = _FROM_LEF
         config.instance_property_name = _NAME
-        config.dbu = 0.0001
     layout = klayout.db.Layout()
     layout.read(str(path), options)
     return layout

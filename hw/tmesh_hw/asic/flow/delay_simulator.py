@@ -1,7 +1,8 @@
 """A simulator of a layout, in which each cell, each wire and the clock tree have their delays.
 
 Delays are inertial: a cell swallows a pulse that is shorter than its delay. Longer glitches pass,
-and take energy. A register that is clocked too early or too late stores a wrong bit.
+and take energy. A register stores a wrong bit if its data arrive after its clock, or change before
+it. Setup times, positive hold times and the wires to output ports are left to timing analysis.
 """
 
 import heapq
@@ -30,7 +31,8 @@ _KIND, _TABLE, _INPUTS, _LATCH, _VALUE, _DUE, _TOGGLES, _HIGH = range(8)
 #: its cell's delays for a falling and a rising output.
 _TARGET, _PIN, _WIRE, _FALL = range(4)
 
-#: An event holds its time above these bits. They number a net, or after all nets a load.
+#: An event is its time, shifted left by these bits, plus its subject. That is the index of a net,
+#: or the number of nets plus the index of a load.
 _SUBJECT_BITS = 26
 
 

@@ -1,6 +1,5 @@
 """Runs one of our scripts in OpenROAD, and passes on its progress."""
 
-import os
 import re
 import shutil
 import subprocess
@@ -9,6 +8,7 @@ from pathlib import Path
 
 from tmesh.support.errors import ToolError
 from tmesh.support.files import write_text
+from tmesh.support.threads import count_threads
 
 SCRIPTS = Path(__file__).with_name("scripts")
 
@@ -55,7 +55,7 @@ def run_script(script: str, path: Path, show: Callable[[str], None]) -> None:
     """
     write_text(path, script)
     log = path.with_suffix(".log")
-    threads = str(len(os.sched_getaffinity(0)))
+    threads = str(count_threads())
     command = ["openroad", "-no_init", "-no_splash", "-threads", threads, "-exit", path.name]
     with (
         log.open("w", encoding="utf-8", buffering=1) as file,

@@ -22,7 +22,7 @@ _HOLD = re.compile(r"\(HOLD .*?edge (\w+)\).* \(([-\d.:]+)\)\)")
 class Delays(NamedTuple):
     """The delays of a layout in whole picoseconds. A pin is named ``CELL/PIN``.
 
-    wires: the delay from the driver of a net to each of its pins and output ports.
+    wires: the delay from the driver of a net to each pin that it drives.
     arcs: the delays of a rising and of a falling output, by cell, input and output.
     holds: the least hold time of each pin that has one.
     """
@@ -89,6 +89,12 @@ def read_overflow(log: Path) -> int:
     if not totals:
         raise ToolError(f"{log} has no report of congestion")
     return int(totals[-1])
+
+
+def count_annotated_pins(log: Path) -> int:
+    """Return the number of pins whose simulated activity OpenROAD has accepted."""
+    count = re.search(r"^saif +(\d+)", log.read_text(encoding="utf-8"), re.MULTILINE)
+    return int(count[1]) if count else 0
 
 
 def read_power(path: Path) -> dict[str, float]:

@@ -64,6 +64,12 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     return report
 
 
+def _read_code(*modules: str) -> str:
+    """Return the source of `modules` near this one. A stage runs again if its code has changed."""
+    paths = (Path(__file__).parent / f"{module}.py" for module in modules)
+    return "".join(path.read_text(encoding="utf-8") for path in paths)
+
+
 class _Flow:
     """Runs the stages of one `job`. Each of OpenROAD's reads the database of the one before."""
 
@@ -90,7 +96,7 @@ class _Flow:
             return
         for script in "place", "clock", "setup":
             self._change_layout(script)
-        for corner in reversed(self._process.corners):
+        for corner in reversed(list(self._process.corners)):
             self._change_layout("hold", corner=corner, name=f"hold-{corner}")
         wires = "estimated.spef"
         self._change_layout("global", [wires, "global.log"])
@@ -102,11 +108,14 @@ class _Flow:
         self._time_corners(wires)
         traffic = draw_traffic(self._packets)
         outputs = "simulation.json", "activity.saif"
-        self._stages.run("simulation", repr(traffic), outputs, self._simulate)
+        code = _read_code("bench", "delay_simulator", "readers")
+        self._stages.run("simulation", repr(traffic) + code, outputs, self._simulate)
         if json.loads((self._folder / outputs[0]).read_bytes())["cycles"]:
-            self._run_script("power", ["power.txt"], wires=wires)
+            self._run_script("power", ["power.txt", "power.log"], wires=wires)
         outputs_of_artwork = ["layout.png", *["layout.gds"] * self._has_gds]
-        self._stages.run("artwork", self._job.block, outputs_of_artwork, self._draw)
+        self._stages.run(
+            "artwork", self._job.block + _read_code("artwork"), outputs_of_artwork, self._draw
+        )
 
     @property
     def _has_gds(self) -> bool:
@@ -132,9 +141,8 @@ class _Flow:
             write_text(self._folder / "synthesised.v", netlist.verilog)
             write_text(self._folder / "synthesis.json", json.dumps(figures))
 
-        method = synthesis.GENERIC_PASSES, synthesis.MAPPING_SCRIPT, synthesis.FEWEST_GATED
-        cells = self._process.cells, self._process.slow_cells, library_digest
-        inputs = repr((method, cells, version("pyosys"))) + rtlil
+        code = _read_code("synthesis", "../mapping", "../netlist", "../../vendor/clock_gates")
+        inputs = repr((self._process.slow_cells, library_digest, version("pyosys"))) + code + rtlil
         self._stages.run("synthesis", inputs, ["synthesised.v", "synthesis.json"], work)
 
     def _change_layout(
@@ -202,6 +210,7 @@ class _Flow:
             "operations": traffic.operations,
             "cycles": outcome.cycles,
             "period_ps": period,
+            "pins": sum(len(cell.pins) for cell in netlist.cells.values()),
         }
         write_text(self._folder / "simulation.json", json.dumps(figures))
 

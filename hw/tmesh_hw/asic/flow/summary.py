@@ -6,8 +6,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from tmesh.support.errors import ToolError
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
-from tmesh_hw.asic.flow.readers import read_figures, read_overflow, read_power
+from tmesh_hw.asic.flow.readers import count_annotated_pins, read_figures, read_overflow, read_power
 
 #: What each last stage leaves out.
 _LIMITS = {
@@ -25,7 +26,7 @@ class CornerTiming:
     hold_slack: negative if a path is too short, which no slower clock mends.
     latency: the mean delay of the clock tree.
     clocked_registers: the registers that the clock reaches. No other is timed.
-    slow_edges: the pins whose edges are slower than the library allows.
+    slow_edges: the pins that exceed the library's maximum slew.
     """
 
     period: float
@@ -86,6 +87,8 @@ class LayoutReport:
         job = self.job
         yield f"# {job.block} in {job.technology.title}, {ENDS[job.until]}\n"
         yield f"OpenROAD {self.openroad} aimed at {1000 / job.period:,.0f} MHz."
+        if job.mhz is None:
+            yield "No clock was required, so the setup times only give each corner's highest clock."
         yield _LIMITS[job.until]
         yield "\n| figure | value |\n|---|--:|"
         yield f"| cells | {self.cells:,} |"
@@ -96,7 +99,7 @@ class LayoutReport:
         for name, corner in self.corners.items():
             yield f"| highest clock at the {name} corner, MHz | {corner.mhz:,.0f} |"
         slow_edges = max(corner.slow_edges for corner in self.corners.values())
-        yield f"| pins beyond the library's slowest edge, at the worst corner | {slow_edges:,} |"
+        yield f"| max-slew violations at the worst corner | {slow_edges:,} |"
         if self.operation_ns and self.operation_nj:
             yield f"| ns between operations, at the typical corner | {self.operation_ns:,.2f} |"
             for part, energy in self.operation_nj.items():
@@ -138,6 +141,10 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
     )
     if not simulation.has_passed:
         return report
+    # OpenROAD guesses the activity of a pin whose name it does not find, without a warning.
+    (pins,) = read_figures(folder / "simulation.json", "pins")
+    if count_annotated_pins(folder / "power.log") < pins:
+        raise ToolError(f"OpenROAD lacks the activity of some pins; see {folder / 'power.log'}")
     time = cycles / operations * period / 1000
     energies = {part: watts * time for part, watts in read_power(folder / "power.txt").items()}
     return dataclasses.replace(report, operation_ns=time, operation_nj=energies)

@@ -16,7 +16,7 @@ GENERIC_PASSES = (
     "proc -noopt; flatten -noscopeinfo",
     # Cells have no initial values. The copies of registers that suit an FPGA may merge.
     "setattr -unset keep -unset init w:*; opt_clean -purge",
-    # The only asynchronous register holds the reset. A gate behind a plain one does the same.
+    # ASAP7 has no asynchronous register, so the reset's becomes a plain one, ORed with the port.
     "async2sync",
     "opt_expr; opt_dff; opt_merge; wreduce; opt_clean -purge",
     "booth; alumacc; memory -nordff; opt_dff",

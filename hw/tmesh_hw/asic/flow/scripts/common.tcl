@@ -39,8 +39,8 @@ proc read_netlist {} {
   link_design tmesh
 }
 
-# The ports lead to registers outside, on the clock `outside`. These take a tenth of the period.
-# A `stretch` lengthens the period, but leaves that time as it is.
+# The ports lead to registers outside, on the clock `outside`. The input and the output delay are a
+# tenth of the period. A `stretch` lengthens the period, but not these delays.
 proc constrain_design {{stretch 1}} {
   create_clock -name aclk -period [expr {$::period * $stretch}] [get_ports aclk]
   create_clock -name outside -period [expr {$::period * $stretch}]
@@ -74,12 +74,19 @@ proc propagate_clock {} {
   return $latency
 }
 
+# Estimate the wires from the placement. Those of a clock that is still ideal would be left out.
+proc estimate_placed_wires {} {
+  set_propagated_clock aclk
+  estimate_parasitics -placement
+  propagate_clock
+}
+
 # The router's search for pin access takes many times as long wherever two cells touch.
 proc pad_cells {} {
   set_placement_padding -global -right 1
 }
 
-# Leave a part of each layer's tracks free, and most of the two lowest ones, which reach the pins.
+# Leave a part of each layer's tracks free, and more on the two lowest, which reach the pins.
 proc choose_layers {} {
   set_routing_layers -signal $::signal_layers -clock $::clock_layers
   set_global_routing_layer_adjustment $::signal_layers $::track_reserve

@@ -1,4 +1,4 @@
-# Give each net its layers and its rough way, and estimate the wires from these.
+# Find the route guides of each net, and estimate the wires from these.
 
 read_db $input
 constrain_design
@@ -6,12 +6,12 @@ describe_wires
 choose_layers
 pad_cells
 
-estimate_parasitics -placement
-propagate_clock
+estimate_placed_wires
 global_route -congestion_iterations 30 -allow_congestion -verbose
 if {$diode ne ""} {
   repair_antennas $diode -iterations 3 -ratio_margin 20 -allow_congestion
 }
 estimate_parasitics -global_routing -spef_file estimated.spef
+propagate_clock
 show_slacks "with estimated wires"
 write_db $output

@@ -6,8 +6,7 @@ constrain_design [expr {$corner eq "slow" ? 2 : 1}]
 describe_wires
 pad_cells
 
-estimate_parasitics -placement
-propagate_clock
+estimate_placed_wires
 repair_timing -hold -hold_margin $hold_margin -allow_setup_violations -max_buffer_percent 50
 detailed_placement
 write_db $output

@@ -2,8 +2,8 @@
 
 read_db $input
 constrain_design
-read_spef $wires
 set_propagated_clock aclk
+read_spef $wires
 read_saif -scope tmesh activity.saif
 report_activity_annotation
 report_power -digits 5 > power.txt

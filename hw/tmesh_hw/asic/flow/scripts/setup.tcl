@@ -5,12 +5,11 @@ constrain_design
 describe_wires
 pad_cells
 
-estimate_parasitics -placement
-propagate_clock
+estimate_placed_wires
 show_slacks "before the repair"
-# The margin covers the error of estimated wires.
-repair_timing -setup -setup_margin [expr {$period * 0.03}] -skip_last_gasp -verbose
+# The margin covers the error of estimated wires. Only the worst paths limit the clock.
+repair_timing -setup -setup_margin [expr {$period * 0.03}] -repair_tns 25 -skip_last_gasp -verbose
 detailed_placement
-estimate_parasitics -placement
+estimate_placed_wires
 show_slacks "after it"
 write_db $output

@@ -8,6 +8,7 @@ if {$wires eq ""} {
 } else {
   read_db $input
   constrain_design
+  set_propagated_clock aclk
   read_spef $wires
   set latency [propagate_clock]
 }
