@@ -190,7 +190,7 @@ read_liberty {liberty}
 read_db hold-typical.odb
 set pin [lindex [get_pins queues_*/CLK] 0]
 for {{set count 0}} {{$count < 12}} {{incr count}} {{
-  insert_buffer -buffer_cell sg13g2_buf_1 -load_pins $pin
+  insert_buffer -buffer_cell sg13g2_buf_1 -load_pins $pin -buffer_name late -net_name late
 }}
 detailed_placement
 write_db hold-typical.odb
@@ -199,8 +199,8 @@ write_db hold-typical.odb
 
 @pytest.mark.long
 @pytest.mark.skipif(not shutil.which("openroad"), reason="openroad is not on PATH")
-def test_openroad_routes_a_block_and_finds_a_late_clock(tmp_path, capsys):
-    command = ["layout", BLOCK, "--mhz=200", f"--folder={tmp_path}"]
+def test_openroad_lays_out_a_block_and_finds_a_late_clock(tmp_path, capsys):
+    command = ["layout", BLOCK, "--mhz=200", "--until=global", f"--folder={tmp_path}"]
     assert main(command) == 0
     (tmp_path / "plant.tcl").write_text(
         LATE_CLOCK.format(liberty=PROCESSES["sg13g2"].find_liberty())

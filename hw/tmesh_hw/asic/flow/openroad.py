@@ -15,8 +15,13 @@ SCRIPTS = Path(__file__).with_name("scripts")
 #: A value of a script's variable.
 Setting = str | float | Path | Sequence[Path]
 
-#: The lines of a log that a user sees: those of `show_progress`, and the router's after each pass.
-_PROGRESS = re.compile(r"progress: (?P<text>.*)|.*Number of violations = (?P<violations>\d+)")
+#: The lines of a log that a user sees, each with its wording: those of `show_progress`, and the
+#: router's during and after a pass.
+_PROGRESS = {
+    re.compile(r"progress: (.*)"): r"\1",
+    re.compile(r" *Completing ([258]0)% with"): r"\1 % of a pass is routed",
+    re.compile(r".*Number of violations = (\d+)"): r"violations after this pass: \1",
+}
 _ERROR = re.compile(r"^(?:\[ERROR .*|Error: .*)", re.MULTILINE)
 
 
@@ -73,8 +78,9 @@ def run_script(script: str, path: Path, show: Callable[[str], None]) -> None:
         try:
             for line in process.stdout:
                 file.write(line)
-                if progress := _PROGRESS.match(line):
-                    show(progress["text"] or f"{int(progress['violations']):,} violations are left")
+                for pattern, wording in _PROGRESS.items():
+                    if progress := pattern.match(line):
+                        show(progress.expand(wording))
         except BaseException:  # after Ctrl-C, no router may go on writing into the folder
             process.kill()
             raise

@@ -47,9 +47,8 @@ class Process:
         root = os.environ.get("PDK_ROOT", "")
         matches = sorted(Path(root, self.folder).rglob(pattern)) if root else []
         if not matches:
-            raise NotSupported(
-                f"{self.title} needs {pattern} in $PDK_ROOT/{self.folder}: {self.source}"
-            )
+            place = f"in {Path(root, self.folder)}" if root else "but PDK_ROOT is not set"
+            raise NotSupported(f"{self.title} needs {pattern}, {place}: {self.source}")
         return matches[0].resolve()
 
     def find_liberty(self, corner: str = "typical") -> Path:
@@ -91,7 +90,7 @@ ASAP7 = Process(
     name="asap7",
     title="ASAP7",
     folder="asap7",
-    source="docs/asic.md tells how to fill that folder",
+    source="docs/asic.md tells what $PDK_ROOT/asap7 must hold",
     cells=ASAP7_CELLS,
     slow_cells=("HB*",),
     corners={"typical": "asap7_rvt_tt_routing.lib", "slow": "asap7_rvt_ss_routing.lib"},
