@@ -61,6 +61,10 @@ class RootGroup(TyperGroup):
     def list_commands(self, ctx: Any) -> list[str]:
         return self._listed
 
+    def format_help_text(self, ctx: Any, formatter: Any) -> None:
+        """Put the summary right below the usage, for the same reason as in `format_commands`."""
+        formatter.write(f"  {self.help}\n")
+
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """List the commands and options, without blank lines, to fit a terminal of 24 lines."""
         others = list(itertools.chain(*_HEADINGS.values()))

@@ -23,7 +23,7 @@ class PortTiming(NamedTuple):
     outside: int
 
 
-class Outcome(NamedTuple):
+class BenchOutcome(NamedTuple):
     """What a simulation has found.
 
     right_beats: the beats of results that equal the expected ones.
@@ -50,7 +50,7 @@ class LayoutBench:
             for port in netlist.ports
         }
 
-    def exchange(self, traffic: Traffic) -> Outcome:
+    def exchange(self, traffic: Traffic) -> BenchOutcome:
         """Reset the layout, send the beats of `traffic` at the full rate, and take each result."""
         self._drive_port("m_axis_tready", 1)
         for _ in range(_RESET_CYCLES):
@@ -78,16 +78,16 @@ class LayoutBench:
 
         right_beats = sum(map(int.__eq__, results, traffic.expected))
         if len(readings) < 2:
-            return Outcome(right_beats, 0, self._simulator.count_activity())
+            return BenchOutcome(right_beats, 0, self._simulator.count_activity())
         (first_cycle, before), (last_cycle, after) = readings
-        return Outcome(right_beats, last_cycle - first_cycle, after - before)
+        return BenchOutcome(right_beats, last_cycle - first_cycle, after - before)
 
-    def write_activity(self, outcome: Outcome, path: Path) -> None:
+    def write_activity(self, outcome: BenchOutcome, path: Path) -> None:
         """Write the activity of each cell's pins as SAIF (IEEE 1801, annex I)."""
         with path.open("w", encoding="utf-8") as file:
             file.writelines(self._describe_activity(outcome))
 
-    def _describe_activity(self, outcome: Outcome) -> Iterator[str]:
+    def _describe_activity(self, outcome: BenchOutcome) -> Iterator[str]:
         duration = outcome.cycles * self._timing.period
         activity = outcome.activity.tolist()
         yield '(SAIFILE (SAIFVERSION "2.0") (DIRECTION "backward") (DIVIDER / )\n'

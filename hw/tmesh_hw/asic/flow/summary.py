@@ -41,7 +41,7 @@ class CornerTiming:
         return 1000 / self.period
 
 
-class Check(NamedTuple):
+class LayoutCheck(NamedTuple):
     """A check of a layout: what it concerns, what it found, and its verdict."""
 
     subject: str
@@ -64,7 +64,7 @@ class LayoutReport:
     registers: int
     cell_um2: float
     corners: dict[str, CornerTiming]
-    checks: list[Check]
+    checks: list[LayoutCheck]
     die_um2: float | None = None
     operation_ns: float | None = None
     operation_nj: dict[str, float] | None = None
@@ -134,7 +134,9 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
     cells, area, die = read_figures(folder / "size.json", "cells", "cell_um2", "die_um2")
     keys = "beats", "right_beats", "operations", "cycles", "period_ps"
     beats, right, operations, cycles, period = read_figures(folder / "simulation.json", *keys)
-    simulation = Check("simulation", f"{right:.0f} of {beats:.0f} beats are right", right == beats)
+    simulation = LayoutCheck(
+        "simulation", f"{right:.0f} of {beats:.0f} beats are right", right == beats
+    )
     checks = [*checks, *_check_wires(job, folder), simulation]
     report = dataclasses.replace(
         report, cells=int(cells), cell_um2=area, die_um2=die, checks=checks
@@ -152,27 +154,33 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
 
 def _check_timing(
     job: LayoutJob, corners: dict[str, CornerTiming], registers: int
-) -> Iterator[Check]:
+) -> Iterator[LayoutCheck]:
     clocked = min(corner.clocked_registers for corner in corners.values())
-    yield Check("clock", f"it reaches {clocked:,} of {registers:,} registers", clocked == registers)
+    yield LayoutCheck(
+        "clock", f"it reaches {clocked:,} of {registers:,} registers", clocked == registers
+    )
     if job.mhz is not None:
         finding = f"{corners['typical'].mhz:,.1f} MHz, where {job.mhz:,g} are asked for"
-        yield Check("setup at the typical corner", finding, corners["typical"].period <= job.period)
+        yield LayoutCheck(
+            "setup at the typical corner", finding, corners["typical"].period <= job.period
+        )
     if job.until != "synthesis":
         for name, corner in corners.items():
             finding = f"the slack is {1000 * corner.hold_slack:,.1f} ps"
-            yield Check(f"hold at the {name} corner", finding, corner.hold_slack >= 0)
+            yield LayoutCheck(f"hold at the {name} corner", finding, corner.hold_slack >= 0)
 
 
-def _check_wires(job: LayoutJob, folder: Path) -> Iterator[Check]:
+def _check_wires(job: LayoutJob, folder: Path) -> Iterator[LayoutCheck]:
     if job.until == "global":
         overflow = read_overflow(folder / "global.log")
-        yield Check("congestion", f"{overflow:,} wires lack a track", overflow == 0)
+        yield LayoutCheck("congestion", f"{overflow:,} wires lack a track", overflow == 0)
         return
     (is_routed,) = read_figures(folder / "extract.json", "is_routed")
-    yield Check("nets", "all are routed" if is_routed else "some are not routed", bool(is_routed))
+    yield LayoutCheck(
+        "nets", "all are routed" if is_routed else "some are not routed", bool(is_routed)
+    )
     (violations,) = read_figures(folder / "detail.json", "violations")
-    yield Check("the router's rules", f"{violations:,.0f} violations", violations == 0)
+    yield LayoutCheck("the router's rules", f"{violations:,.0f} violations", violations == 0)
     if job.technology.has_antenna_rules:
         (antennas,) = read_figures(folder / "extract.json", "antennas")
-        yield Check("antennas", f"{antennas:,.0f} violations", antennas == 0)
+        yield LayoutCheck("antennas", f"{antennas:,.0f} violations", antennas == 0)
