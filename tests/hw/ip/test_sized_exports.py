@@ -38,7 +38,10 @@ PAGE = (ROOT / "docs/eigensolver.md").read_text("utf-8")
         (["parallel-jacobi f=14"], "f must be 16, not 14; tensor-jacobi has other formats"),
         (["parallel-jacobi lanes=2"], "'lanes' is no parameter; it has n, f, vectors"),
         (["tensor-jacobi n=2", "--beat=48"], "beat must be 0 or one of"),
-        (["tensor-partial-trace", "--vendor=x"], "vendor must be 'portable', 'ecp5' or 'cells', not 'x'"),
+        (
+            ["tensor-partial-trace", "--vendor=x"],
+            "vendor must be 'portable', 'ecp5' or 'cells', not 'x'",
+        ),
         (["--vendor=ecp5"], "vendor: only a block has one"),
     ],
 )
