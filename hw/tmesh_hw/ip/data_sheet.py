@@ -144,7 +144,7 @@ def _describe_lanes(lanes: int) -> str:
     """Return the section that ends the sheet of a step with several `lanes`."""
     if lanes == 1:
         return ""
-    return "\n\n" + Template(read_part("lanes")).substitute(lanes=lanes)
+    return "\n\n" + Template(read_part("step_lanes")).substitute(lanes=lanes)
 
 
 def _list_bounds(size: int) -> dict[int, tuple[float, ...]]:
