@@ -53,8 +53,8 @@ def test_a_block_passes_the_linters_and_its_own_testbench(name, tmp_path):
 )
 def test_a_further_form_passes_the_linters_and_its_own_testbench(arguments, tmp_path):
     assert main(["verilog", *arguments, "--name=mine", f"--folder={tmp_path}"]) == 0
-    found = findings((tmp_path / "mine.v").read_text("utf-8"))
-    assert (found.icarus, found.verilator, found.paths) == ("", "", set())
+    warnings = findings((tmp_path / "mine.v").read_text("utf-8"))
+    assert (warnings.icarus, warnings.verilator, warnings.paths) == ("", "", set())
     command = re.search("iverilog .*", (tmp_path / "mine.tb.v").read_text("utf-8"))[0]
     assert "PASS" in run(tmp_path, "sh", "-c", command)
 
