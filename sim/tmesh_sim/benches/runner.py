@@ -129,9 +129,9 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
         form, beat = SIZED[name, f, lanes]
         if lanes > 1:
             form += f" lanes={lanes}"
-        return _run_sized(f"{form} f={f}", beat, folder, seed)
+        return _run_export("sized_jacobi", f"{form} f={f}", "portable", folder, seed, beat)
     if (name, f, lanes) in FORMS:
-        return _run_tensor_block(*FORMS[name, f, lanes], folder, seed)
+        return _run_export(*FORMS[name, f, lanes], folder, seed)
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut: Any
     if name in PACKED:
@@ -166,20 +166,10 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     return coverage(folder)
 
 
-def _run_sized(text: str, beat: int, folder: Path, seed: int) -> str:
-    """Run the bench of the eigensolver that `text` exports with beats of `beat` bits."""
+def _run_export(module: str, text: str, vendor: str, folder: Path, seed: int, beat: int = 0) -> str:
+    """Run the bench `module` on the block that `text` exports for `vendor`, with this `beat`."""
     folder.mkdir(parents=True, exist_ok=True)
-    design = block_design(solver := catalogue.block(text), text, TOP, beat)
-    variables = {"TMESH_SEED": str(seed), "TMESH_SHAPE": text}
-    touched = [port.name for port in design.ports]
-    simulate(design.verilog, "tensor.sized_jacobi", folder, variables, touched, quick())
-    return f"NumPy's results, at an interval of {solver.interval:g}"
-
-
-def _run_tensor_block(module: str, text: str, vendor: str, folder: Path, seed: int) -> str:
-    """Run the bench `module` on the block that `text` exports for `vendor`."""
-    folder.mkdir(parents=True, exist_ok=True)
-    design = block_design(block := catalogue.block(text), text, TOP, vendor=vendor)
+    design = block_design(block := catalogue.block(text), text, TOP, beat, vendor=vendor)
     variables = {"TMESH_SEED": str(seed), "TMESH_BLOCK": text, "TMESH_VENDOR": vendor}
     touched = [port.name for port in design.ports]
     simulate(design.verilog, f"tensor.{module}", folder, variables, touched, quick())

@@ -1,4 +1,4 @@
-"""The cocotb bench of both eigensolvers of a chosen size. ``TMESH_SHAPE`` names the export."""
+"""The cocotb bench of both eigensolvers of a chosen size. ``TMESH_BLOCK`` names the export."""
 
 import os
 from typing import Any
@@ -23,7 +23,7 @@ class SolverChecker:
     """Draws matrices for the solver, and knows their beats and those of their results."""
 
     def __init__(self, dut: Any) -> None:
-        self.solver = block(os.environ["TMESH_SHAPE"])
+        self.solver = block(os.environ["TMESH_BLOCK"])
         self.beat = len(dut.s_axis_tdata)
         self.packets = wrap_in_packets(self.solver, self.beat)
         self.driver = StreamDriver(dut, self.packets.list_beat_fields("o")[: self.beat // WORD])
