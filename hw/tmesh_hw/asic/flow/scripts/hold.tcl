@@ -8,5 +8,5 @@ pad_cells
 
 estimate_placed_wires
 repair_timing -hold -hold_margin $hold_margin -allow_setup_violations -max_buffer_percent 50
-detailed_placement
+detailed_placement -use_diamond_legalizer
 write_db $output
