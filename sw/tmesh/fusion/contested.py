@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.gluing_rules import GluingRules
 from tmesh.fusion.sheaf import motions
 
 #: The fewest agreeing agents that link two teams. No agent's frame counts alone.
@@ -63,7 +64,9 @@ class Overlap(NamedTuple):
         return not self.is_firm and self.inliers <= agents
 
 
-def find_suspect_links(overlaps: Mapping[TeamPair, Overlap], limit: float) -> set[TeamPair]:
+def find_suspect_links(
+    overlaps: Mapping[TeamPair, Overlap], limit: float, rules: GluingRules
+) -> set[TeamPair]:
     """Return the `overlaps` on which only suspects agree. Each pair has the lower team first."""
     links = defaultdict[int, dict[int, Overlap]](dict)
     for (first, second), overlap in overlaps.items():
@@ -76,7 +79,8 @@ def find_suspect_links(overlaps: Mapping[TeamPair, Overlap], limit: float) -> se
     for (first, second), overlap in contested.items():
         thirds = links[first].keys() & links[second].keys()
         detours = ((links[first][third], links[third][second]) for third in thirds)
-        if not any(_confirms_link(overlap, *detour, involved, limit) for detour in detours):
+        avoided = involved if rules.pools_contested_agents else overlap.agents
+        if not any(_confirms_link(overlap, *detour, avoided, limit) for detour in detours):
             suspects |= overlap.agents
     return {pair for pair, overlap in overlaps.items() if overlap.rests_on(suspects)}
 

@@ -26,11 +26,12 @@ from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.gluing.modes import find_modes
 from tmesh.fusion.frame_mesh import RotationTable, convert_tolerance
 from tmesh.fusion.frame_parts import ComponentSolver, rank_parts
+from tmesh.fusion.gluing_rules import GluingRules
 from tmesh.fusion.repeats import cluster_rows
 from tmesh.fusion.sheaf import motions
 
-#: A section is *contradicted* once so many of its frames get no majority. One or two are usually
-#: those of liars, which each team sees through other links.
+#: A section is *contradicted* once so many of its frames get no majority, and more than its team
+#: tolerates liars. Fewer may all be those of liars, which each team sees through other links.
 _MIN_CONTRADICTIONS = 3
 
 
@@ -72,6 +73,7 @@ def glue_overlaps(
     tolerance: int,
     resilience: int,
     core: CountingCore,
+    rules: GluingRules,
 ) -> GluedSections:
     """Glue `sections` in a swarm of so many `agents`. Each team tolerates its entry of `faults`.
 
@@ -86,7 +88,8 @@ def glue_overlaps(
         )
     core.expect_mesh(len(sections))
     entries = _list_entries(sections)
-    nerve = _solve_nerve(entries, faults, tolerance, resilience, core)
+    overlap_faults = faults if rules.has_firm_overlaps else [agents] * len(faults)
+    nerve = _solve_nerve(entries, overlap_faults, tolerance, resilience, core, rules)
 
     # Parts overlap as their teams do. An agent belongs to the part with most entries.
     entry_labels = nerve.labels[entries.teams]
@@ -97,7 +100,8 @@ def glue_overlaps(
 
     turned = core.compose(entries.frames[:, voters], nerve.frames[:, entries.teams[voters]])
     votes = _Entries(entries.teams[voters], entries.agents[voters], turned)
-    framed, means = _choose_frames(votes, tolerance, core)
+    excused = np.array(faults) if rules.tolerates_disputed_liars else np.zeros_like(faults)
+    framed, means = _choose_frames(votes, excused, tolerance, core)
     labels[framed] = best_ranks[framed]
     _, lowest, places = np.unique(labels[framed], return_index=True, return_inverse=True)
     frames[:, framed] = motions.multiply(means, motions.invert(means[:, lowest[places]]))
@@ -106,13 +110,14 @@ def glue_overlaps(
     main_teams = votes.teams[parts[votes.agents] == 0]
     is_ambiguous = bool(nerve.is_ambiguous[main_teams].any())
     is_settled = bool(nerve.is_settled[main_teams].all())
+    is_agreed = (labels if rules.disconnects_lone_agents else parts) >= 0
     return GluedSections(
-        frames, parts, is_ambiguous, is_settled, labels >= 0, nerve.links, nerve.contested
+        frames, parts, is_ambiguous, is_settled, is_agreed, nerve.links, nerve.contested
     )
 
 
 def _choose_frames(
-    votes: _Entries, tolerance: int, core: CountingCore
+    votes: _Entries, faults: IntArray, tolerance: int, core: CountingCore
 ) -> tuple[IntArray, FloatArray]:
     """Return the agents (g,) that get a frame, ascending, and those frames (4, g)."""
     agents, groups, sizes = np.unique(votes.agents, return_inverse=True, return_counts=True)
@@ -121,7 +126,8 @@ def _choose_frames(
     has_majority = 2 * modes.support > sizes
 
     is_outvoted = ~(modes.inliers & has_majority[groups])
-    is_contradicted = np.bincount(votes.teams, is_outvoted) >= _MIN_CONTRADICTIONS
+    contradictions = np.bincount(votes.teams, is_outvoted, minlength=len(faults))
+    is_contradicted = contradictions >= np.maximum(_MIN_CONTRADICTIONS, faults + 1)
     is_doubtful = np.isin(agents, votes.agents[is_contradicted[votes.teams]])
     is_granted = has_majority & ((modes.support > 1) | ~is_doubtful)
     return agents[is_granted], modes.rotations[:, is_granted]
@@ -172,12 +178,17 @@ def _compare_sections(
 
 
 def _solve_nerve(
-    entries: _Entries, faults: Sequence[int], tolerance: int, resilience: int, core: CountingCore
+    entries: _Entries,
+    faults: Sequence[int],
+    tolerance: int,
+    resilience: int,
+    core: CountingCore,
+    rules: GluingRules,
 ) -> _Nerve:
     teams = int(entries.teams[-1]) + 1
     limit = convert_tolerance(tolerance)
     overlaps = _compare_sections(entries, faults, tolerance, core)
-    contested = find_suspect_links(overlaps, limit)
+    contested = find_suspect_links(overlaps, limit, rules)
     nerve = _Nerve(
         frames=motions.make_identities(teams),
         labels=teams + np.arange(teams),  # a team that the solver leaves out is a part of its own

@@ -21,6 +21,7 @@ from tmesh.fusion import Value, rays
 from tmesh.fusion.contested import TeamPair
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_mesh import RotationTable
+from tmesh.fusion.gluing_rules import GluingRules
 from tmesh.fusion.overlaps import glue_overlaps
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
@@ -50,6 +51,7 @@ class RoundGluer:
     resilience: int
     resource: bytes | None
     number: int | None
+    rules: GluingRules
 
     @property
     def _genesis(self) -> Genesis:
@@ -76,7 +78,9 @@ class RoundGluer:
         faults = [self._find_signers(certified).faults for certified in used]
         agents = len(self._genesis.keys)
         core.arithmetic = self._choose_arithmetic(used)
-        glued = glue_overlaps(sections, faults, agents, self.tolerance, self.resilience, core)
+        glued = glue_overlaps(
+            sections, faults, agents, self.tolerance, self.resilience, core, self.rules
+        )
 
         frames = rays.quantise_rotations(glued.frames.T)
         history = [[slot.resource, slot.number, value.digest] for slot, value, _ in used]

@@ -143,11 +143,20 @@ def test_an_overlap_outvotes_one_frame_and_two_teams_that_disagree_give_none():
     assert measure_error(glued.frames, CHAIN.truth, np.flatnonzero(glued.granted)) < 0.1
 
 
-@pytest.mark.parametrize("turned", [range(7), [4, 5, 5, 6, 6, 6]])
-def test_a_section_that_its_neighbours_contradict_gives_no_frame_by_itself(turned):
-    swarm = SignedSwarm([range(12), range(4, 14), range(4, 16)])
+@pytest.mark.parametrize("turned", [range(6), [2, 3, 4, 4, 5, 5, 5]])
+def test_a_section_with_over_f_contradictions_gives_no_frame_by_itself(turned):
+    swarm = SignedSwarm([range(12), range(2, 14), range(2, 16)])
     false = swarm.certify(0, turned=turned)
     glued = glue([false, *swarm.certify_all()[1:]], swarm)
+    assert glued.reasons.tolist() == ["disputed"] * 2 + [""] * 14
+    assert measure_error(glued.frames, swarm.truth, range(2, 16)) < 0.1
+
+
+@pytest.mark.parametrize("turned", [range(7), [4, 5, 5, 6, 6, 6]])
+def test_three_contradictions_sufficed_in_release_0_11(turned):
+    swarm = SignedSwarm([range(12), range(4, 14), range(4, 16)])
+    false = swarm.certify(0, turned=turned)
+    glued = glue([false, *swarm.certify_all()[1:]], swarm, release="0.11")
     assert glued.reasons.tolist() == ["disputed"] * 4 + [""] * 12
     assert measure_error(glued.frames, swarm.truth, range(4, 16)) < 0.1
 
@@ -305,3 +314,16 @@ def test_a_bad_argument_is_named(arguments, words):
 def test_a_device_with_other_bits_is_refused():
     with pytest.raises(tmesh.NotSupported, match="tensor engine"):
         glue([], device=tmesh.open_device("model", "default"))
+
+
+def test_tolerated_liars_in_an_overlap_cost_no_other_agent_its_frame():
+    swarm = SignedSwarm([range(30), range(16, 46)])
+    certificates = [swarm.certify(0), swarm.certify(1, turned=[21, 22, 23])]
+    glued = glue(certificates, swarm)
+    assert np.flatnonzero(~glued.granted).tolist() == [21, 22, 23]
+    assert measure_error(glued.frames, swarm.truth, np.flatnonzero(glued.granted)) < 0.1
+    # One release kept only the overlap's honest agents, and the one before it split the teams.
+    assert glue(certificates, swarm, release="0.11").granted.sum() == 11
+    assert glue(certificates, swarm, release="0.10").contested == (("0/", "1/"),)
+    with pytest.raises(tmesh.InvalidInput, match=r"release must be '0\.10' or '0\.11', not 0\.1"):
+        glue(certificates, swarm, release=0.10)
