@@ -48,6 +48,7 @@ def test_teams_survive_short_walks_but_not_long_ones(tmp_path):
 def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypatch):
     monkeypatch.setattr("tmesh_lab.experiments.relay_meshes.AGENTS", 16)
     healthy, *rows = measure("relay", tmp_path, "--agents=16")
+    assert all(row.keys() > healthy.keys() for row in rows)  # older programs read these keys
     seconds = {row["mesh"]: row["last agent, s"] for row in rows}
     assert seconds["slow motion"] < 1.3 * healthy["last agent, s"]
     assert seconds["short fade"] > healthy["last agent, s"]

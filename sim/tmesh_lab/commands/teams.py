@@ -87,6 +87,7 @@ def teams(
         if table == "relay" and relay_meshes.AGENTS in (agents or sizes):
             print()
             mesh_rows = print_tables(relay_meshes.measure_meshes(seeds, device))
+            mesh_rows = relay_meshes.complete_rows(mesh_rows, rows)
     write_json(json_path, rows + mesh_rows)
     if picture is not None:
         painters[table](rows, picture)
