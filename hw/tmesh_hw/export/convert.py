@@ -58,14 +58,22 @@ def verilog(component: wiring.Component, name: str | None = None, platform: Any 
     if platform is None and not isinstance(name, str | None):
         warn_deprecated("verilog(component, platform)", "write platform=")
         name, platform = TOP, name
-    top = AxiStreamTop(component)
     if name is None:
-        # Users instantiate this name, so it does not depend on where `Portable` puts registers.
-        text = convert(top, platform, ports=top.ports)
-        kind = type(component.component if isinstance(component, Packets) else component)
-        words = re.sub(r"(?<!^)(?=[A-Z])", "_", kind.__name__).lower()
-        name = f"{TOP}_{words}_{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+        name = name_module(component, platform)
+    top = AxiStreamTop(component)
     return portable_verilog(convert(top, platform or Portable(), ports=top.ports), TOP, name)
+
+
+def name_module(component: wiring.Component, platform: Any = None) -> str:
+    """Return the default name of a module: its component's class, and a digest of its circuit.
+
+    Users instantiate this name, so it does not depend on where `Portable` puts registers.
+    """
+    top = AxiStreamTop(component)
+    text = convert(top, platform, ports=top.ports)
+    kind = type(component.component if isinstance(component, Packets) else component)
+    words = re.sub(r"(?<!^)(?=[A-Z])", "_", kind.__name__).lower()
+    return f"{TOP}_{words}_{hashlib.sha256(text.encode()).hexdigest()[:8]}"
 
 
 def simulation_verilog(component: wiring.Component, platform: Any = _SIMULATION) -> str:
