@@ -15,11 +15,24 @@ from tmesh_hw.numbers import saturate
 #: Side data of each result: it ends its packet; its operand was clipped or cut.
 _NOTE = struct(last=1, saturated=1)
 
+#: The beats that the queue of an exported input holds.
+_QUEUED_BEATS = 3
+
 
 def count_lag(operand_words: int, result_words: int, beat: int) -> int:
     """Count the cycles for the further words of an operand's last beat, and of a result's first."""
     places = beat // WORD
     return (operand_words - 1) % places + min(places, result_words) - 1
+
+
+def count_backlog(operand_words: int, beat: int) -> int:
+    """Count the most cycles that an operand's last beat waits in the port's queue.
+
+    A sender can deliver a beat in each cycle, but each word of a beat takes a cycle to leave.
+    """
+    places = beat // WORD
+    earlier_beats = (operand_words - 1) // places
+    return min(earlier_beats, _QUEUED_BEATS - 1) * (places - 1)
 
 
 class WordPackets(Packets):

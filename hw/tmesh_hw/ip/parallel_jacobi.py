@@ -51,6 +51,7 @@ class ParallelJacobiBlock(WordSolver):
         self._store = BlockStore(self.schedule)
         self.interval, self.latency, _ = count_cycles(form, max(STEPS[n]))
         self.limits = bounds.PARALLEL_JACOBI[n]
+        self.typical_errors = bounds.TYPICAL_PARALLEL_JACOBI[n]
         super().__init__(form, SortedReader(store=self._store.layout, lanes=1))
 
     def solve_matrices(self, x: IntArray) -> Spectrum:

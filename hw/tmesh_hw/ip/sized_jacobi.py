@@ -52,6 +52,7 @@ class SizedJacobiBlock(WordSolver):
         self.interval, self.latency, _ = count_cycles(form, lanes)
         self.capacity = lanes * self._microcode.slots
         self.limits = bounds.SIZED_JACOBI[n]
+        self.typical_errors = bounds.TYPICAL_SIZED_JACOBI[n]
         super().__init__(form, SortedReader(store=self._microcode.store, lanes=lanes))
 
     def solve_matrices(self, x: IntArray) -> Spectrum:

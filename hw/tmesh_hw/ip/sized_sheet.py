@@ -7,7 +7,7 @@ from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, JacobiForm
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.tops import AxiStreamTop
-from tmesh_hw.export.word_packets import WordPackets, count_lag
+from tmesh_hw.export.word_packets import WordPackets, count_backlog, count_lag
 from tmesh_hw.ip import parallel_jacobi
 from tmesh_hw.ip.pace import Pace
 from tmesh_hw.ip.sized_jacobi import count_cycles
@@ -27,6 +27,7 @@ _VECTORS = (
     "The real part of its component i is word {n} + 2 ({n} i + k) of the result."
 )
 
+_BACKLOG = " The latency includes up to {clocks} clocks in which the last beat waits behind others."
 
 #: The longest transfer of an AXI DMA with its default length register.
 _DMA_BYTES = (1 << 14) - 1
@@ -35,7 +36,7 @@ _DMA_BYTES = (1 << 14) - 1
 def count_port_cycles(
     form: JacobiForm, lanes: int, beat: int = WORD, steps: int | None = None
 ) -> Pace:
-    """Return the interval and the latency of an exported solver, at its AXI ports.
+    """Return the interval and the longest latency of an exported solver, at its AXI ports.
 
     They are those of `tensor-jacobi`, or with `steps` those of `parallel-jacobi`.
     """
@@ -45,7 +46,7 @@ def count_port_cycles(
         # Four narrow beats wait while the solver is busy. The full queue takes the fifth one late.
         has_gap = beat == WORD and form.n**2 > 4
         pace = parallel_jacobi.count_cycles(form, steps, gaps=int(has_gap))
-    lag = count_lag(form.n**2, count_numbers(form), beat)
+    lag = count_lag(form.n**2, count_numbers(form), beat) + count_backlog(form.n**2, beat)
     return Pace(pace.interval, pace.latency + lag + WordPackets.LATENCY + AxiStreamTop.LATENCY)
 
 
@@ -70,7 +71,7 @@ def _describe_parallel(block: parallel_jacobi.ParallelJacobiBlock) -> dict[str, 
         "needs 48 multipliers of 18 bits, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits.",
         "phase": "Unlike in `tensor-jacobi`, its component 0 may be complex.",
         "range": "If a number inside reaches ±2, the result is zero and `saturated`. That can "
-        f"happen from an eigenvalue within {block.limits[0]:g} LSB of ±2 on.",
+        "happen if an eigenvalue lies within its error of ±2.",
         "pace": f"**The table has the longest times**, for {most} steps. Each step less saves "
         f"{block.schedule.period} clocks, and a typical matrix takes about half of the steps.\n"
         "The block stalls its sender while it solves a matrix, or while its memory holds "
@@ -82,6 +83,7 @@ def list_sheet_values(block: WordSolver, beat: int) -> dict[str, Any]:
     """Return the values that `sheets/WordSolver.md` names, for beats of `beat` bits."""
     form = block.form
     limits = block.limits
+    backlog = count_backlog(form.n**2, beat)
     if isinstance(block, parallel_jacobi.ParallelJacobiBlock):
         texts = _describe_parallel(block)
         steps = max(STEPS[form.n])
@@ -89,7 +91,8 @@ def list_sheet_values(block: WordSolver, beat: int) -> dict[str, Any]:
         texts = _describe_sized(block)
         steps = None
     layout = _VECTORS.format(n=form.n, **texts) if form.vectors else "It has no eigenvectors."
-    errors = [f"| {name} | {limit:g} |" for name, limit in zip(_ERRORS, limits, strict=True)]
+    rows = zip(_ERRORS, block.typical_errors, limits, strict=True)
+    errors = [f"| {name} | {typical:g} | {limit:,g} |" for name, typical, limit in rows]
     values: dict[str, Any] = {
         "n": form.n,
         "f": form.f,
@@ -99,6 +102,8 @@ def list_sheet_values(block: WordSolver, beat: int) -> dict[str, Any]:
         "result_one": 1 << form.f + EXTRA_BITS,
         "vectors_layout": layout,
         "bounds": limits,
+        "typical": block.typical_errors,
+        "backlog": _BACKLOG.format(clocks=backlog) if backlog else "",
         "errors": "\n".join(errors if form.vectors else errors[:1]),
         "own_form": "with eigenvectors" if form.vectors else "without",
         "other_vectors": str(not form.vectors).lower(),

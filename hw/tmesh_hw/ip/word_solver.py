@@ -36,7 +36,8 @@ class WordSolver(wiring.Component, abc.ABC):
     Numerics
     --------
     The bits are those of `solve_matrices`. A result without a flag keeps the `limits`, in LSB: of
-    an eigenvalue's error, of ‖Xv − λv‖₂, and of the entries of V†V − I.
+    an eigenvalue's error, of ‖Xv − λv‖₂, and of the entries of V†V − I. Nearly all results also
+    stay below the `typical_errors`.
     """
 
     #: The name that `tmesh verilog` takes.
@@ -47,6 +48,7 @@ class WordSolver(wiring.Component, abc.ABC):
     latency: int
     capacity: int
     limits: tuple[float, float, float]
+    typical_errors: tuple[float, float, float]
 
     def __init__(self, form: JacobiForm, reader: SortedReader) -> None:
         self.form = form

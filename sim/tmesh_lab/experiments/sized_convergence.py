@@ -9,9 +9,9 @@ from tmesh.core.tensor.golden import bounds, parallel_jacobi, sized_jacobi
 from tmesh.core.tensor.golden.jacobi import Spectrum
 from tmesh.core.tensor.golden.reference import dagger
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, SIZES, JacobiForm
-from tmesh_lab.experiments.convergence import perturbed
+from tmesh_lab.experiments.convergence import COPIES, perturbed
 from tmesh_lab.experiments.slow_matrices import search_slow
-from tmesh_sim.operands import draw_structured, spectra
+from tmesh_sim.operands import draw_structured, hermitian, spectra
 
 ERRORS = "eigenvalue", "residual", "orthogonality"
 
@@ -43,6 +43,23 @@ def judge_spectrum(x: IntArray, f: int, spectrum: Spectrum) -> FloatArray:
     return np.array(errors)
 
 
+def draw_clustered(rng: np.random.Generator, count: int, n: int, f: int) -> IntArray:
+    """Draw matrices whose eigenvalues form one or two clusters, each a few LSB wide."""
+    spreads = 2.0 ** rng.uniform(1 - f, -3, (count, 1))
+    centres = rng.uniform(-1.8, 1.8, (count, 1)) * rng.integers(2, size=(count, 1))
+    values = centres + spreads * rng.integers(2, size=(count, n))
+    values += rng.uniform(-3, 3, (count, n)) * 2.0**-f
+    bases, _ = np.linalg.qr(rng.normal(size=(count, n, n, 2)) @ np.array([1, 1j]))
+    return hermitian(bases * values[:, None] @ dagger(bases), f)
+
+
+def _nudge_entries(rng: np.random.Generator, x: IntArray) -> IntArray:
+    """Return copies of the matrices `x` in which a few parts move by an LSB."""
+    copies = np.repeat(x, COPIES, axis=0)
+    steps = rng.choice([-1, 0, 1], copies.shape, p=[0.05, 0.9, 0.05])
+    return np.asarray(copies + steps + steps.swapaxes(1, 2) * np.array([1, -1]))
+
+
 def _score_matrices(x: IntArray, f: int, is_parallel: bool) -> FloatArray:
     """Return five rows: the `ERRORS`, which are 0 with a flag; the steps; and 1 for a flag."""
     form = JacobiForm(x.shape[1], f, vectors=True)
@@ -72,6 +89,7 @@ def search_solver(
     """
     rng = np.random.default_rng(seed)
     kinds = spectra(rng, cases, n, f) | draw_structured(rng, cases, n, f)
+    kinds["clustered"] = draw_clustered(rng, cases, n, f)
     by_kind = {kind: _score_matrices(x, f, is_parallel) for kind, x in kinds.items()}
     pool = np.concatenate(list(kinds.values()))
     scores = drawn = np.hstack(list(by_kind.values()))
@@ -79,6 +97,10 @@ def search_solver(
     for generation in range(generations):
         kept = np.unique(np.argsort(-scores[: 3 + is_parallel], kind="stable")[:, :SURVIVORS])
         new = perturbed(rng, pool[kept], f)
+        nudged = _nudge_entries(rng, pool[kept])
+        new = np.concatenate(
+            [new, nudged[np.linalg.norm(nudged @ [1, 1j], 2, (1, 2)) < (2 << f) - 1]]
+        )
         if not is_parallel and n > 2:
             steps = JacobiForm(n, f, vectors=generation % 2 == 1).steps
             new = np.concatenate([new, search_slow(rng, n, f, steps, starts=1)])
@@ -110,7 +132,7 @@ def report(f: int, cases: int, generations: int, seed: int) -> list[dict[str, An
     of `parallel-jacobi`.
     """
     JacobiForm(SIZES[0], f, vectors=True)
-    print(f"| solver, Q(2,{f}) | " + " | ".join(f"{name} | its limit" for name in ERRORS) + " |")
+    print(f"| solver, Q(2,{f}) | " + " | ".join(f"{name} | its bound" for name in ERRORS) + " |")
     print("|---" + "|--:" * 2 * len(ERRORS) + "|")
     counts = []
 

@@ -4,6 +4,7 @@ import re
 
 import numpy as np
 import pytest
+from amaranth.sim import Simulator
 
 from tests.hw.ip.test_design import run
 from tests.hw.ip.test_promises import write_file
@@ -13,6 +14,9 @@ from tmesh.cli import main
 from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import SIZES, JacobiForm
 from tmesh_hw.catalogue import block
+from tmesh_hw.export.packets import BEATS
+from tmesh_hw.export.tops import AxiStreamTop
+from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.ip.routed import read_routed
 from tmesh_hw.ip.sized_sheet import count_port_cycles
 from tmesh_hw.ip.tensor import TensorJacobiBlock
@@ -66,6 +70,7 @@ def test_the_sheets_program_packs_a_matrix_and_judges_its_result(text):
     results = solver.model(np.array([sheet.encode(x) for x in matrices / 2**f]))
     for x, result in zip(matrices / 2**f, results, strict=True):
         assert sheet.is_right(x, result)
+        assert sheet.is_right(x, result, sheet.TYPICAL)
         for word in 0, -2:
             wrong = result.copy()
             wrong[word] += 64 << f - 2
@@ -109,6 +114,40 @@ def test_an_export_for_the_ecp5_has_its_cells_and_the_same_bits(text, cell, tmp_
     assert main(["verilog", text, "--name=mine", "--vendor=ecp5", f"--folder={tmp_path}"]) == 0
     assert f"  {cell} " in (tmp_path / "mine.v").read_text("utf-8")
     assert "PASS" in run(tmp_path, "fusesoc", "--cores-root", ".", "run", "--target", "sim", "mine")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("beat", BEATS)
+@pytest.mark.parametrize("n", [2, 3, 4])
+def test_the_sheets_latency_holds_for_a_sender_without_pauses(n, beat):
+    packets = WordPackets(block(f"tensor-jacobi n={n} f=8 vectors=false"), beat)
+    top = AxiStreamTop(packets)
+    promised = count_port_cycles(packets.component.form, lanes=1, beat=beat).latency
+
+    async def bench(context):
+        async def tick():
+            for level in 1, 0:
+                context.set(top.aclk, level)
+                await context.delay(1e-9)
+
+        context.set(top.aresetn, 1)
+        for _ in range(8):
+            await tick()
+        context.set(top.streams["i"]["valid"], 1)
+        taken = 0
+        while taken < packets.beats["i"]:
+            taken += context.get(top.streams["i"]["ready"])
+            await tick()
+        context.set(top.streams["i"]["valid"], 0)
+        latency = 1
+        while latency <= promised and not context.get(top.streams["o"]["valid"]):
+            latency += 1
+            await tick()
+        assert promised - beat // 32 < latency <= promised
+
+    simulator = Simulator(top)
+    simulator.add_testbench(bench)
+    simulator.run()
 
 
 def test_size_8_keeps_its_budget_of_cycles():

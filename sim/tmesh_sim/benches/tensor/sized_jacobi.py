@@ -11,6 +11,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
 from tmesh_hw.catalogue import block
 from tmesh_hw.export.packets import WORD
+from tmesh_hw.export.word_packets import count_backlog
 from tmesh_hw.ip.block import wrap_in_packets
 from tmesh_hw.ip.sized_sheet import count_port_cycles
 from tmesh_sim.benches.driver import StreamDriver
@@ -35,9 +36,9 @@ class SolverChecker:
         operands = pack_operands(x)
         exact = np.linalg.eigvalsh(to_complex(x), "U")
         results = self.solver.model(operands)
-        is_inside = abs(exact).max(axis=1) < (2 << f) - self.solver.limits[0]
+        is_inside = abs(exact).max(axis=1) < (2 << f) - self.solver.typical_errors[0]
         errors = abs(results[:, :n] / 2**EXTRA_BITS - exact)
-        assert (errors[is_inside] <= self.solver.limits[0]).all()
+        assert (errors[is_inside] <= self.solver.typical_errors[0]).all()
         return operands
 
     def encode_exchange(self, operands: IntArray) -> tuple[list[int], list[int]]:
@@ -74,10 +75,10 @@ async def the_times_are_those_of_the_sheet(dut: Any) -> None:
     await checker.driver.reset()
     sent, expected = checker.encode_exchange(operand)
     await checker.driver.send(sent[:-1])
-    # Wide beats take several clocks each, and a queue of them would count as latency.
-    await ClockCycles(dut.aclk, 20)
+    await ClockCycles(dut.aclk, 20)  # this empties the port's queue
     cycles = await checker.driver.exchange(sent[-1:], expected)
-    assert cycles[0] - 1 == pace.latency, f"the latency is {cycles[0] - 1}, not {pace.latency}"
+    shortest = pace.latency - count_backlog(solver.form.n**2, checker.beat)
+    assert cycles[0] - 1 == shortest, f"the latency is {cycles[0] - 1}, not {shortest}"
     operands = checker.draw_operands(3 * solver.lanes)
     if steps:  # the time depends on the matrix
         operands[:] = operand

@@ -19,7 +19,7 @@ def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n):
     kinds["faint"] = hermitian(np.arange(-3, 4)[:, None, None] * np.full((n, n), 1 + 1j), 0)
     x = np.concatenate([*kinds.values()])
     solved = parallel_jacobi.eigh(x, vectors=True)
-    limits = bounds.PARALLEL_JACOBI[n]
+    limits = bounds.TYPICAL_PARALLEL_JACOBI[n]
     assert not solved.unconverged.any()
     assert (np.linalg.norm(x @ [1, 1j], 2, (1, 2))[solved.saturated] > 2**17 - limits[0]).all()
     assert (judge_spectrum(x, 16, solved).T[~solved.saturated] <= limits).all()
@@ -33,7 +33,7 @@ def test_exactly_the_matrices_beyond_the_range_are_saturated(n):
     exact = np.linalg.eigvalsh(x[..., 0] + 1j * np.triu(x[..., 1], 1), "U")
     solved = parallel_jacobi.eigh(x, vectors=True)
     excess = abs(exact).max(axis=1) - 2**17
-    limit = bounds.PARALLEL_JACOBI[n][0]
+    limit = bounds.TYPICAL_PARALLEL_JACOBI[n][0]
     assert 30 < solved.saturated.sum() < 370
     assert (solved.saturated == (excess > 0))[abs(excess) > limit].all()
     assert abs(solved.values / 64 - exact)[~solved.saturated].max() <= limit
@@ -45,7 +45,9 @@ def test_a_result_at_the_cap_keeps_the_limits_or_is_flagged(monkeypatch):
     monkeypatch.setitem(parallel_jacobi.STEPS, 6, (15, 19))
     x = spectra(np.random.default_rng(0), 300, 6, 16)["any"]
     solved = parallel_jacobi.eigh(x, vectors=True)
-    is_wrong = np.greater(judge_spectrum(x, 16, solved).T, bounds.PARALLEL_JACOBI[6]).any(axis=1)
+    is_wrong = np.greater(judge_spectrum(x, 16, solved).T, bounds.TYPICAL_PARALLEL_JACOBI[6]).any(
+        axis=1
+    )
     assert is_wrong.any()
     assert solved.unconverged[is_wrong].all()
     assert not solved.unconverged.all()

@@ -11,20 +11,20 @@ from tmesh_sim.operands import integers, spectra
 
 @pytest.mark.parametrize("f", [16, 14, 9, 4])
 @pytest.mark.parametrize("n", [2, 4])
-def test_every_spectrum_stays_within_the_limits_of_version_1(n, f):
-    limits = bounds.INNER_EIGENVALUE[n], bounds.RESIDUAL[n], bounds.ORTHOGONALITY[n]
+def test_every_spectrum_stays_within_the_typical_errors(n, f):
+    limits = bounds.TYPICAL_SIZED_JACOBI[n]
     largest, _ = sampled(n, f, 100, seed=f, arithmetic=2)
     for kind, errors in largest.items():
         assert all(np.array(errors) < limits), (kind, errors)
 
 
 @pytest.mark.slow
-def test_a_short_search_stays_within_the_limits_of_version_1():
+def test_a_short_search_stays_within_the_typical_errors():
     pool = np.concatenate(list(spectra(np.random.default_rng(1), 100, 4, 16).values()))
-    limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY
+    limits = bounds.TYPICAL_SIZED_JACOBI[4]
     for (name, score, steps), limit in zip(searches(4, 2), limits, strict=True):
         _, largest = climb(pool, 16, steps, 4, 1, score, survivors=20)
-        assert largest[steps] < limit[4], name
+        assert largest[steps] < limit, name
 
 
 def test_any_operand_is_either_solved_or_flagged():

@@ -31,7 +31,7 @@ def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n, f):
     x = np.concatenate([*spectra(rng, 10, n, f).values(), *draw_structured(rng, 20, n, f).values()])
     matrices = x @ [1, 1j]
     exact, basis = np.linalg.eigh(matrices)
-    value_limit, residual_limit, gram_limit = bounds.SIZED_JACOBI[n]
+    value_limit, residual_limit, gram_limit = bounds.TYPICAL_SIZED_JACOBI[n]
     for vectors in False, True:
         solved = sized_jacobi.eigh(x, f, vectors=vectors)
         assert not solved.saturated.any()
@@ -52,7 +52,7 @@ def test_the_last_sweep_is_needed_and_suffices(n):
     diagonal, beside, fewer_steps = SLOW_MATRICES[n]
     x = np.zeros((1, n, n, 2), np.int64)
     x[..., 0] = np.diag(diagonal) + np.diag(beside, 1) + np.diag(beside, -1)
-    limits = bounds.SIZED_JACOBI[n]
+    limits = bounds.TYPICAL_SIZED_JACOBI[n]
     assert measure_errors(x, 16, fewer_steps, vectors=True)[1] > 10 * limits[1]
     assert (measure_errors(x, 16, None, vectors=True)[:, 0] <= limits).all()
 
@@ -70,7 +70,7 @@ def test_a_matrix_that_needs_a_further_sweep_is_flagged(n):
 def test_the_search_beats_too_few_steps_and_each_wrong_result_is_flagged(n, steps):
     x = search_slow(np.random.default_rng(0), n, 16, steps, starts=2)
     errors = measure_errors(x, 16, steps, vectors=True).T
-    is_wrong = (errors > bounds.SIZED_JACOBI[n]).any(axis=1)
+    is_wrong = (errors > bounds.TYPICAL_SIZED_JACOBI[n]).any(axis=1)
     assert is_wrong.any()
     assert sized_jacobi.eigh(x, 16, vectors=True, steps=steps).unconverged[is_wrong].all()
 
@@ -88,7 +88,7 @@ def test_the_engines_limit_covers_a_matrix_with_an_isolated_first_row():
 @pytest.mark.parametrize("f", [8, 17, 20])
 @pytest.mark.parametrize("n", SIZES)
 def test_a_search_stays_within_the_limits(n, f):
-    assert np.less_equal(search_errors(n, f, 200, 5, seed=7), bounds.SIZED_JACOBI[n]).all()
+    assert np.less_equal(search_errors(n, f, 200, 5, seed=7), bounds.TYPICAL_SIZED_JACOBI[n]).all()
 
 
 @pytest.mark.parametrize("vectors", [False, True])

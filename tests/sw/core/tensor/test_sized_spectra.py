@@ -57,7 +57,7 @@ def test_a_flagged_matrix_gets_further_sweeps(n):
     device = ModelDevice(CONFIG)
     values, vectors = result = device.eigh(x)
     residuals = np.linalg.norm(x @ vectors - vectors * values[:, None], axis=1)
-    assert residuals.max() <= bounds.SIZED_JACOBI[n][1] * LSB
+    assert residuals.max() <= bounds.TYPICAL_SIZED_JACOBI[n][1] * LSB
     np.testing.assert_equal(result, GoldenDevice(CONFIG).eigh(x))
     assert abs(device.eigvalsh(x) - np.linalg.eigvalsh(x)).max() <= 2 * LSB
     assert not device.saturations

@@ -1,6 +1,6 @@
 """Error bounds of the fixed-point model against exact mathematics, in LSB of Q(2, f).
 
-Tests check every bound. The eigensolver's bounds come from measured errors, and the others are
+Tests check every bound. Those of the engines' eigensolver come from a search, and the others are
 derived worst cases. A bound holds for the real and the imaginary part of every entry of a result,
 if the format represents the operands exactly. Products of two rounding errors are ignored, except
 where a division amplifies them.
@@ -13,6 +13,8 @@ divided by the weight p = Tr T U†.
 import math
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh.core.tensor.golden.jacobi_bounds import bound_parallel_jacobi, bound_sized_jacobi
+from tmesh.core.tensor.golden.sized_jacobi import SIZES
 from tmesh.support import checks
 
 # K and T are rounded to steps of h = ½ LSB, so an entry errs by at most h/√2. An entry of exactly 1
@@ -73,31 +75,36 @@ WEIGHT = 6.2
 CORDIC_ROTATION, CORDIC_LENGTH = 0.95, 0.2
 
 #: The error of an eigenvalue by matrix size: before it is rounded to Q(2, f), and after. A 4×4
-#: matrix with an isolated first row reaches 1.9, since its zeros cause needless rotations.
-INNER_EIGENVALUE = {2: 0.5, 4: 2.5, 8: 3.5}
+#: matrix with an isolated first row reaches 1.9, since its zeros cause needless rotations. For the
+#: sizes 2 and 4, this limit and the next two are at least twice what any search has found.
+INNER_EIGENVALUE = {2: 0.5, 4: 4.0, 8: 3.5}
 EIGENVALUE = {n: inner + 0.5 for n, inner in INNER_EIGENVALUE.items()}
 
 #: ‖Xv − λv‖ of an eigenvector whose parts are rounded to the format. That rounding alone may take
 #: ‖X − λ‖·½·√(2n) = 2·√(2n): 4, 5.7, 8.
-RESIDUAL = {2: 6.0, 4: 9.0, 8: 16.0}
+RESIDUAL = {2: 10.0, 4: 18.0, 8: 16.0}
 
 #: The largest entry of V†V − I for rounded eigenvectors V, by matrix size.
-ORTHOGONALITY = {2: 3.0, 4: 4.0, 8: 7.0}
+ORTHOGONALITY = {2: 4.0, 4: 6.0, 8: 7.0}
 
 #: The same three errors for `sized_jacobi`, by size, in any of its formats. The eigenvalues are not
-#: rounded, and the eigenvectors may be.
-SIZED_JACOBI = {
+#: rounded, and the eigenvectors may be. These bounds are derived, for results without a flag.
+SIZED_JACOBI = {n: bound_sized_jacobi(n) for n in SIZES}
+
+#: The same for `parallel_jacobi`.
+PARALLEL_JACOBI = {n: bound_parallel_jacobi(n) for n in SIZES}
+
+#: The errors that both solvers typically stay below. They come from a search, and are no promise.
+TYPICAL_SIZED_JACOBI = {
     2: (0.5, 6.0, 3.0),
     3: (1.5, 9.0, 4.0),
-    4: (INNER_EIGENVALUE[4], RESIDUAL[4], ORTHOGONALITY[4]),
+    4: (2.5, 9.0, 4.0),
     5: (1.5, 10.0, 4.0),
     6: (1.5, 10.0, 4.0),
     7: (1.5, 12.0, 4.0),
     8: (1.5, 12.0, 4.0),
 }
-
-#: The same for `parallel_jacobi`. Both tables apply to results without a flag.
-PARALLEL_JACOBI = {
+TYPICAL_PARALLEL_JACOBI = {
     2: (1.5, 8.0, 3.0),
     3: (3.0, 11.0, 5.0),
     4: (3.5, 13.0, 5.0),
