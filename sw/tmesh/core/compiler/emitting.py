@@ -60,6 +60,10 @@ class Symbol:
         right = self.code.convert(other, self.value.type)
         return Symbol(self.code, self.code.builder.icmp_signed(">", self.value, right))
 
+    def equals(self, other: "Symbol") -> "Symbol":
+        """Return the condition that two integers are equal."""
+        return Symbol(self.code, self.code.builder.icmp_signed("==", self.value, other.value))
+
     def __getitem__(self, index: "Symbol | int") -> "Symbol":
         """Load a vector as it is, and any number as int64."""
         loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=1))

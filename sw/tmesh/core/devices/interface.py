@@ -29,6 +29,7 @@ from tmesh.core.tensor.joint.states import FORMAT, SIZES, count_qubits
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
 from tmesh.core.tensor.results import MINIMUM_WEIGHT
+from tmesh.core.tensor.subsystems import require_qubits
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -132,9 +133,11 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         factor a of a ⊗ b. Qiskit numbers the qubits the other way, so that is its last qubit.
 
         X must be Hermitian. Its spectral norm must be below 2, and stay so while the other qubits
-        are traced out, from the last to the first. Every density matrix meets that.
+        are traced out, from the last to the first. Every density matrix meets that. An `x` from
+        QuTiP or Qiskit is refused if its ``dims`` name subsystems that are not qubits.
         """
         joint = operands.read("x", x, self._q, operands.check_hermitian, *SIZES[1:])
+        require_qubits("x", x)
         kept = blocks.check_kept(keep, count_qubits(joint.order))
         if joint.order > 4 or len(kept) > 1:
             add = functools.partial(blocks.add_on_core, self) if self._drivers else np.add
@@ -250,11 +253,16 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         ndarray, (..., 2^k, 2^k)
             The new states. They are not normalised, so a projector leaves its probability as the
             trace. Every exact device computes them in Q(2,16).
+
+        Notes
+        -----
+        An exact device logs a warning if rounding swallows weak gates, or if a trace drifts by over
+        2⁻⁷ under unitary gates. An `x` whose ``dims`` are not qubits is refused.
         """
         joint = operands.read("x", x, self._q, operands.check_joint_state, *SIZES[1:])
+        require_qubits("x", x)
         circuit = read_gates(gates, count_qubits(joint.order))
-        states = joint.flatten(joint.check())
-        return self._joints.apply_gates(circuit, states).reshape(joint.array.shape)
+        return self._joints.apply_gates(circuit, joint).reshape(joint.array.shape)
 
     def evolve_hyperedges(
         self, gates: GateList, states: npt.ArrayLike, hyperedges: npt.ArrayLike, repeats: int = 1
@@ -389,7 +397,9 @@ class Device(TensorCore, ResidentStates, abc.ABC):
 
     @property
     def _joints(self) -> FixedJoints | FloatJoints:
-        return FixedJoints(self, self._drivers.tensor) if self._drivers else FloatJoints()
+        if self._drivers is None:
+            return FloatJoints()
+        return FixedJoints(self, self._drivers.tensor, self._logged_warnings)
 
     @functools.cached_property
     def _logged_warnings(self) -> set[str]:

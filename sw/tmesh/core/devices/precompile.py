@@ -104,6 +104,7 @@ def compile_matrix_kernels() -> None:
         device.evolve_pairs(operator, a, pairs)
     gates = [(u[0], (0, 1))]
     device.apply_gates(gates, x)
+    _ModelledBoard("ulx3s-25f-tensor").apply_gates(gates, x[0])
     device.evolve_hyperedges(gates, a, pairs)
     q = device.config.q
     turn = q.quantise(np.eye(1, 4))

@@ -148,10 +148,11 @@ def mark_strays(states: IntArray, q: Q) -> BoolArray:
 def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str | None:
     """Return a warning if a call lies beyond the range in which rounding errors stay small."""
     steps, u = int(np.bincount(pairs.ravel()).max()) * repeats, u.reshape(-1, 4, 4)
+    share = WEAK * q.lsb
     if steps > MAX_WEAK_STEPS / q.lsb:
-        is_weak = _mark_weak(u, q).any()
+        is_weak = mark_weak(u, share).any()
     else:  # many short calls lose as much as a long one
-        is_weak = _mark_weak(u[:1], q).all() and _mark_weak(u, q).all()
+        is_weak = mark_weak(u[:1], share).all() and mark_weak(u, share).all()
     if is_weak:
         return (
             "evolve_pairs: u is so close to the identity that rounding may swallow its effect: "
@@ -165,12 +166,15 @@ def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str 
     return None
 
 
-def _mark_weak(u: ComplexArray, q: Q) -> BoolArray:
-    """Mark the operators (m, 4, 4) that are almost, but not exactly, multiples of the identity."""
+def mark_weak(u: ComplexArray, share: float) -> BoolArray:
+    """Mark the operators (m, 4, 4) that are almost, but not exactly, multiples of the identity.
+
+    The rest has less than that `share` of their squared norm.
+    """
     parts = np.ascontiguousarray(u).reshape(-1, 16).view(np.float64)
     square = np.einsum("ij,ij->i", parts, parts)
     rest = square - abs(np.einsum("ijj->i", u)) ** 2 / 4
-    return np.asarray((rest > 1e-14 * square) & (rest < WEAK * q.lsb * square))
+    return np.asarray((rest > 1e-14 * square) & (rest < share * square))
 
 
 def _select(operators: IntArray, rows: IntArray) -> IntArray:

@@ -49,6 +49,10 @@ class Rounding:
         """Return Hermitian matrices or states as packed triangles."""
         return packing.compress(self._round(x))
 
+    def check_joint_states(self, x: MatrixOperand) -> ComplexArray:
+        """Return the joint states (m, n, n) to compute with. They are not rounded yet."""
+        return x.flatten(x.check())
+
     def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
         """Round `x` straight into packets' `bodies`, or return False for `round_triangles`."""
         return False

@@ -7,6 +7,7 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor
+from tmesh.core.tensor.joint import accuracy
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, round_states
 from tmesh.core.tensor.operands import MatrixOperand
@@ -25,18 +26,26 @@ class FixedJoints:
     `Device` describes the calls.
     """
 
-    def __init__(self, device: "TensorCore", unit: GoldenTensor) -> None:
+    def __init__(self, device: "TensorCore", unit: GoldenTensor, warnings: set[str]) -> None:
         self._device = device
         self._unit = unit
+        self._warnings = warnings
 
-    def apply_gates(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
+    def apply_gates(self, gates: GateOperand, states: MatrixOperand) -> ComplexArray:
+        x = self._choose_rounding().check_joint_states(states)
         rounded = self._round_gates(gates)
         tensors = round_states(x)
-        if gates.pairs and len(x):
-            tensors, saturated = self._unit.run_gates(rounded, tensors)
-            if saturated:
-                self._report_overflow("apply_gates")
-        return convert_states(tensors)
+        if not (gates.pairs and len(x)):
+            return convert_states(tensors)
+        tensors, saturated = self._unit.run_gates(rounded, tensors)
+        y = convert_states(tensors)
+        if saturated:
+            self._report_overflow("apply_gates")
+        elif message := accuracy.describe_circuit_error(gates, x, y):
+            # A loop of short calls would repeat that one warning without end.
+            warn = self._warn_once if message == accuracy.SWALLOWED else log.warning
+            warn(message)
+        return y
 
     def evolve_hyperedges(
         self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
@@ -49,6 +58,7 @@ class FixedJoints:
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
+            self._warn_once(accuracy.describe_weak_hyperedges(gates, hyperedges, repeats))
         return rounding.convert_triangles(qubits)
 
     def _round_gates(self, gates: GateOperand) -> joint.Gates:
@@ -62,6 +72,11 @@ class FixedJoints:
         from tmesh.core.tensor.tuned.rounding import CompiledRounding
 
         return CompiledRounding(FORMAT)
+
+    def _warn_once(self, message: str | None) -> None:
+        if message and message not in self._warnings:
+            self._warnings.add(message)
+            log.warning(message)
 
     def _report_overflow(self, call: str) -> None:
         self._device.saturations += 1

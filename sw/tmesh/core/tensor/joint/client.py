@@ -15,6 +15,7 @@ from tmesh.core.tensor.golden.joint import IDENTITY, Gates
 from tmesh.core.tensor.joint.hyperedges import list_batches
 from tmesh.core.tensor.joint.layout import PassPlan
 from tmesh.core.tensor.sweeper import STEPS_PER_PACKET
+from tmesh.core.tensor.tuned.pass_plans import plan_circuit
 
 #: A tile takes as long as two steps, and a packet must end as soon as one of sweeps.
 _TILES_PER_PACKET = STEPS_PER_PACKET // 2
@@ -40,31 +41,32 @@ class TileClient:
     def run_gates(self, gates: Gates, states: IntArray) -> IntArray | None:
         """Return the joint `states` (m, 4, …, 4) after `gates`."""
         qubits = states.ndim - 1
-        plan = PassPlan(gates, qubits, range(qubits))
-        if not (size := self._config.tensor_states // plan.block):
+        block = 4 ** (qubits - 1)
+        if not (size := self._config.tensor_states // block):
             return None
-        single = plan.tabulate_runs()
+        plan = plan_circuit(gates, qubits)
+        single = plan.runs
 
         @functools.cache
         def plan_batch(count: int) -> list[Packet]:
             runs = single.copy()
             runs[:, _LAST] = (runs[:, _LAST] + 1) * count - 1
-            reads = cut_orders(Command.GET_STATES, count * plan.block)
+            reads = cut_orders(Command.GET_STATES, count * block)
             return [*self._cut_runs(runs, plan.operators), *reads]
 
-        quads = states.reshape(len(states), plan.block, 4)
+        quads = states.reshape(len(states), block, 4)
         packets: list[Packet] = []
         for start in range(0, len(quads), size):
             batch = quads[start : start + size]
             packets += cut_packets(Command.PUT_STATES, batch.reshape(-1, 4))
             packets += plan_batch(len(batch))
         results = self._channel.exchange(packets)
-        length = len(single) + size * plan.block  # a batch's notes, and then its states
+        length = len(single) + size * block  # a batch's notes, and then its states
         replies = [results[start : start + length] for start in range(0, len(results), length)]
         if any(reply[: len(single)].any() for reply in replies):
             return None
         mixed = np.concatenate([reply[len(single) :] for reply in replies]).reshape(states.shape)
-        return mixed.transpose(0, *np.argsort(plan.list_axes()) + 1)
+        return mixed.transpose(0, *plan.places + 1)
 
     def run_hyperedges(
         self, gates: Gates, states: IntArray, hyperedges: IntArray, repeats: int

@@ -14,7 +14,10 @@ from tmesh.core.tensor.operands import MatrixOperand
 class FloatJoints:
     """The calls of `FixedJoints` without rounding."""
 
-    def apply_gates(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
+    def apply_gates(self, gates: GateOperand, states: MatrixOperand) -> ComplexArray:
+        return self._conjugate(gates, states.flatten(states.check()))
+
+    def _conjugate(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
         qubits = count_qubits(x.shape[-1])
         tensor = x.reshape(len(x), *[2] * 2 * qubits)
         for u, (i, j) in zip(gates.matrices.check(), gates.pairs, strict=True):
@@ -33,7 +36,7 @@ class FloatJoints:
         for _ in range(repeats):
             for rows in batches:
                 batch = hyperedges[rows]
-                y = self.apply_gates(gates, _join_qubits(qubits[batch]))
+                y = self._conjugate(gates, _join_qubits(qubits[batch]))
                 weights = reference.trace(y).real
                 refuse_weights(weights, weights < results.MINIMUM_WEIGHT, rows)
                 for member in gates.members:

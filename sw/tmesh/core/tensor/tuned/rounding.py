@@ -11,7 +11,7 @@ from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.operands import MatrixOperand, Rule
 from tmesh.core.tensor.rounding import Rounding
-from tmesh.core.tensor.tuned import screening, triangles
+from tmesh.core.tensor.tuned import joint_states, screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
     Matrix,
     block_diagonal,
@@ -46,6 +46,9 @@ class CompiledRounding(Rounding):
 
     def round_triangles(self, x: MatrixOperand) -> IntArray:
         return self._fill(triangles.build_rounder(x.rule, x.order), [x], (x.order**2,))
+
+    def check_joint_states(self, x: MatrixOperand) -> ComplexArray:
+        return joint_states.check_states(x)
 
     def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
         return triangles.pack_matrices(rule, x, bodies, records)

@@ -1,0 +1,101 @@
+"""Notices when Q(2,16) cannot give the result of a circuit.
+
+Each gate's result is rounded, so a change of under half an LSB is lost, and lost again in each
+further gate. Whether that happens depends on the state. A circuit in which it can matter is
+therefore repeated in float64, and the two results are compared.
+"""
+
+import functools
+
+import numpy as np
+
+from tmesh.core.numeric import ComplexArray, IntArray
+from tmesh.core.tensor import norms
+from tmesh.core.tensor.golden.joint import Pair
+from tmesh.core.tensor.golden.reference import dagger, trace
+from tmesh.core.tensor.joint.gates import GateOperand
+from tmesh.core.tensor.joint.states import FORMAT, convert_states, count_qubits, round_states
+from tmesh.core.tensor.operands import STATE_DRIFT
+from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK, mark_weak
+
+#: A result gets a warning beyond this trace distance from the exact one.
+MAX_DISTANCE = 0.01
+
+#: A circuit is checked if it has over so many weak gates, or gates of any kind. One rounding moves
+#: six qubits by a trace distance of about 0.0006. Those of weak gates add up, and those of other
+#: gates grow with the root of their number.
+FEW_WEAK_GATES = 15
+FEW_GATES = 2048
+
+#: A smaller change of a state is the noise of float64.
+_NO_CHANGE = 1e-9
+
+_ADVICE = "take fewer and stronger gates, or use the device reference"
+
+SWALLOWED = f"apply_gates: the gates are so weak that rounding swallows their effect: {_ADVICE}"
+
+
+def describe_circuit_error(gates: GateOperand, x: ComplexArray, y: ComplexArray) -> str | None:
+    """Return a warning if `y` (m, n, n) is no good result of the `gates` on the states `x`."""
+    operators = gates.matrices.array
+    size = x.shape[-1]
+    weak = _count_weak_gates(operators, count_qubits(size))
+    is_all_weak = weak == len(operators)
+    if is_all_weak or weak > FEW_WEAK_GATES or len(operators) > FEW_GATES:
+        product = _multiply_gates(gates, size)
+        exact = product @ x @ dagger(product)
+        if (distance := _measure_large_distance(y - exact)) > MAX_DISTANCE:
+            cause = "swallows weak gates" if weak > FEW_WEAK_GATES else "adds up over the gates"
+            error = f"a result errs by the trace distance {distance:.2g}"
+            return f"apply_gates: rounding {cause}, and {error}: {_ADVICE}"
+        # Many short calls lose as much as a long one.
+        if is_all_weak and _has_stalled(exact - x, y - convert_states(round_states(x))):
+            return SWALLOWED
+    drift = abs(trace(y) - trace(x)).max()
+    if drift > STATE_DRIFT and np.allclose(dagger(operators) @ operators, np.eye(4), atol=1e-6):
+        return f"apply_gates: a trace drifts by {drift:.2g} under unitary gates: {_ADVICE}"
+    return None
+
+
+def describe_weak_hyperedges(gates: GateOperand, hyperedges: IntArray, repeats: int) -> str | None:
+    """Return a warning by the rule of `pairs.describe_drift`. Float64 would be too slow here."""
+    weak = _count_weak_gates(gates.matrices.array, hyperedges.shape[1])
+    if not weak:
+        return None
+    visits = int(np.bincount(hyperedges.ravel()).max()) * repeats
+    if weak < len(gates.pairs) and weak * visits <= MAX_WEAK_STEPS / FORMAT.lsb:
+        return None
+    return f"evolve_hyperedges: gates are so weak that rounding may swallow their effect: {_ADVICE}"
+
+
+def _count_weak_gates(operators: ComplexArray, qubits: int) -> int:
+    """Count the gates near the identity. Each further qubit halves the entries that they move."""
+    return int(np.count_nonzero(mark_weak(operators, WEAK * FORMAT.lsb * 2 ** (qubits - 2))))
+
+
+def _multiply_gates(gates: GateOperand, size: int) -> ComplexArray:
+    product = np.eye(size, dtype=np.complex128)
+    for u, pair in zip(gates.matrices.array, gates.pairs, strict=True):
+        rows = _group_rows(size, pair)
+        product[rows] = u @ product[rows]
+    return product
+
+
+@functools.cache
+def _group_rows(size: int, pair: Pair) -> IntArray:
+    """Return the rows (size / 4, 4) of a matrix that differ only in the qubits `pair`."""
+    rows = np.arange(size).reshape([2] * count_qubits(size))
+    return np.moveaxis(rows, pair, (-2, -1)).reshape(-1, 4)
+
+
+def _measure_large_distance(errors: ComplexArray) -> float:
+    """Return the greatest trace distance, or less if that is below `MAX_DISTANCE`."""
+    upper_bounds = norms.frobenius(errors) * np.sqrt(errors.shape[-1]) / 2
+    spectra = np.linalg.eigvalsh(errors[upper_bounds > MAX_DISTANCE])
+    return float(abs(spectra).sum(axis=-1).max(initial=0) / 2)
+
+
+def _has_stalled(wanted: ComplexArray, made: ComplexArray) -> bool:
+    """Tell whether the states together have `made` under half of their `wanted` change."""
+    square = np.vdot(wanted, wanted).real
+    return bool(square > _NO_CHANGE**2 and np.vdot(wanted, made).real < square / 2)

@@ -1,0 +1,131 @@
+"""A call on joint states is right, or says that it is not."""
+
+import numpy as np
+import pytest
+from scipy.linalg import expm
+from scipy.stats import unitary_group
+
+import tmesh
+from tmesh.core.tensor.golden.joint import Gates
+from tmesh.core.tensor.joint.layout import PassPlan
+from tmesh.core.tensor.tuned.pass_plans import plan_circuit
+
+X = np.eye(2)[::-1]
+SWAP = np.eye(4)[[0, 2, 1, 3]]
+
+
+@pytest.fixture
+def device():
+    with tmesh.open_device("model", "ecpix5-tensor") as opened:
+        yield opened
+
+
+def polarise_spin(qubits, polarisation):
+    spin = np.diag([1 + polarisation, 1 - polarisation])
+    return np.kron(spin, np.eye(2 ** (qubits - 1))) / 2**qubits
+
+
+def rotate_spin(angle):
+    return expm(-0.5j * angle * X), (0,)
+
+
+def measure_distance(x, y):
+    return abs(np.linalg.eigvalsh(x - y)).sum() / 2
+
+
+@pytest.mark.parametrize(("qubits", "is_swallowed"), [(2, False), (6, True)])
+def test_a_slow_pulse_inverts_its_spin_or_warns(device, caplog, qubits, is_swallowed):
+    y = device.apply_gates([rotate_spin(np.pi / 300)] * 300, polarise_spin(qubits, 0.02))
+    assert (measure_distance(y, polarise_spin(qubits, -0.02)) > 0.01) == is_swallowed
+    assert ("swallows weak gates" in caplog.text) == is_swallowed
+
+
+def test_a_loop_of_swallowed_gates_warns_once(device, caplog):
+    x = polarise_spin(6, 0.02)
+    for _ in range(3):
+        x = device.apply_gates([rotate_spin(0.01)], x)
+    assert caplog.text.count("swallows their effect") == 1
+
+
+def test_a_weak_gate_that_changes_nothing_gets_no_warning(device, caplog):
+    device.apply_gates([(np.diag([1, np.exp(1e-3j)]), (0,))] * 20, polarise_spin(6, 0.3))
+    assert not caplog.records
+
+
+@pytest.mark.parametrize("steps", [10, 100, 1000])
+def test_trotter_steps_warn_exactly_if_they_err(device, caplog, steps):
+    gate = expm(-2j * SWAP / steps)
+    layer = np.eye(64)
+    for i in range(5):
+        layer = np.kron(np.kron(np.eye(2**i), gate), np.eye(2 ** (4 - i))) @ layer
+    ket = np.linalg.matrix_power(layer, steps)[:, 0b010101]
+    gates = [(gate, (i, i + 1)) for i in range(5)] * steps
+    y = device.apply_gates(gates, np.diag(np.eye(64)[0b010101]))
+    is_wrong = measure_distance(y, np.outer(ket, ket.conj())) > 0.01
+    assert is_wrong == bool(caplog.records) == (steps == 1000)
+
+
+def test_a_drifting_trace_warns_but_a_projector_does_not(device, caplog):
+    x = np.eye(4) / 4
+    device.apply_gates([(np.diag([1, 0]), (0,))], x)
+    assert not caplog.records
+    gates = [(unitary_group.rvs(4, random_state=18), (0, 1))] * 2000
+    assert abs(np.trace(device.apply_gates(gates, x)) - 1) > 2**-7
+    assert "a trace drifts" in caplog.text
+
+
+@pytest.mark.parametrize(("angle", "is_weak"), [(0.1, False), (0.008, True)])
+def test_weak_hyperedges_warn(device, caplog, angle, is_weak):
+    states = [np.diag([0.55, 0.45]), np.diag([0.45, 0.55])]
+    device.evolve_hyperedges([(expm(1j * angle * SWAP), (0, 1))], states, [(0, 1)], 25)
+    assert ("may swallow" in caplog.text) == is_weak
+
+
+@pytest.mark.parametrize("qubits", range(2, 7))
+def test_the_least_useful_angle_of_the_manual_turns_a_faint_spin(device, qubits):
+    steps = int(np.pi / (2.0 ** (qubits - 14) / 0.1))
+    y = device.apply_gates([rotate_spin(np.pi / steps)] * steps, polarise_spin(qubits, 0.1))
+    assert measure_distance(y, polarise_spin(qubits, -0.1)) < 0.01
+
+
+@pytest.mark.slow
+def test_subsystems_that_are_no_qubits_are_refused(device):
+    import qutip
+
+    numbers = np.diag(np.eye(8)[2])
+    cavity = qutip.Qobj(numbers, dims=[[4, 2], [4, 2]])
+    for operand in cavity, [numbers, cavity]:
+        with pytest.raises(ValueError, match=r"x has subsystems of the sizes \[4, 2\]"):
+            device.partial_trace(operand, 1)
+        with pytest.raises(ValueError, match="x has subsystems"):
+            device.apply_gates([(X, (1,))], operand)
+    for dims in [8], [2, 2, 2]:
+        reduced = device.partial_trace(qutip.Qobj(numbers, dims=[dims, dims]), 1)
+        np.testing.assert_array_equal(reduced, np.diag([0, 1]))
+
+
+@pytest.mark.parametrize("qubits", range(2, 7))
+def test_the_compiled_planner_gives_the_plain_plan(qubits):
+    rng = np.random.default_rng(qubits)
+    for count in 1, 2, 60:
+        pairs = [tuple(rng.permutation(qubits)[:2].tolist()) for _ in range(count)]
+        gates = Gates(rng.integers(99, size=(count, 4, 4, 2)), pairs, [])
+        plain = PassPlan(gates, qubits, range(qubits))
+        expected = plain.tabulate_runs(), plain.operators, np.argsort(plain.list_axes())
+        np.testing.assert_equal(tuple(plan_circuit(gates, qubits)), expected)
+
+
+@pytest.mark.parametrize("fault", [1e-7j, 1e-4j, 0.9, 3, np.nan, np.inf])
+@pytest.mark.parametrize("place", [(0, 0), (1, 5), (5, 1)])
+def test_the_compiled_check_refuses_what_the_plain_one_does(device, fault, place):
+    ket = unitary_group.rvs(8, random_state=0)[0]
+    x = np.array([np.outer(ket, ket.conj())] * 2)
+    x[1][place] += fault
+
+    def describe_call(core):
+        try:
+            return np.allclose(core.apply_gates([], x), x, atol=1e-4)
+        except ValueError as error:
+            return str(error)
+
+    assert describe_call(device) == describe_call(tmesh.open_device("reference"))
