@@ -25,7 +25,7 @@ from tmesh.simulation.studies.study import METRICS, Study
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.reboots import Reboot
 from tmesh.simulation.swarm.scenario import Scenario
-from tmesh.simulation.swarm.sections import QUESTION_METRICS
+from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
 from tmesh.simulation.swarm.subsets import Subset
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
@@ -118,6 +118,8 @@ def campaign() -> Iterator[str]:
     yield "every answer with a truth is [right](../swarm.md#questions). Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
+    yield "\nA [transaction](../transactions.md) also adds these:\n"
+    yield from (f"- `{name}`: {text}." for name, text in TRANSACTION_METRICS.items())
     yield "\nWith [`[payments]`](../ledger-simulation.md), `decided` means that the ledgers are at"
     yield "rest, `followed` that no occupied pad was leased, and `split` that honest agents merge"
     yield "to different digests. The columns of a question give way to these:\n"

@@ -1,4 +1,4 @@
-"""Four real nodes commit a transaction, leave a tie undecided, and refuse a double spend.
+"""Four real nodes commit a transaction, leave a tie undecided, and refuse a rival in the same slot.
 
 Node 0 computes on the Verilated tensor engine, and the others on `model`. Afterwards, the program
 verifies the certificates with the swarm file alone.
@@ -41,7 +41,10 @@ async def decide_payments(homes: list[Path]) -> dict[str, bytes]:
             ]
             certificate, *_ = await asyncio.wait_for(asyncio.gather(*calls), 120)
             ruling = certificate.value
-            outcome = ruling.verdict if ruling.name == name else f"lost to '{ruling.name}'"
+            if certificate.commits(name):  # the only check on which a program may act
+                outcome = "commit"
+            else:
+                outcome = ruling.verdict if ruling.name == name else f"lost to '{ruling.name}'"
             print(f"{name} with {coin}: {outcome}")
             certificates[coin] = certificate.encoded
         status = nodes[0].status()

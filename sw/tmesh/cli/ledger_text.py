@@ -22,7 +22,7 @@ from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import read_at_most
 from tmesh.support.settings import read_json, within
-from tmesh.support.text import format_json
+from tmesh.support.text import escape_invisibles, format_json
 
 #: The bytes of a transfer's id that a line shows.
 _SHOWN_ID_BYTES = 8
@@ -79,7 +79,7 @@ class KeyLabels:
 
 def quote_name(name: str) -> str:
     """Quote a name that anybody may have chosen, unless it is one plain word."""
-    return name if _PLAIN_NAME.fullmatch(name) else format_json(name)
+    return name if _PLAIN_NAME.fullmatch(name) else escape_invisibles(format_json(name))
 
 
 def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:

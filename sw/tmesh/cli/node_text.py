@@ -16,18 +16,21 @@ from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import parse_evidence
+from tmesh.fusion.transactions.causes import name_possible_causes
+from tmesh.fusion.value import is_undecided
 from tmesh.node.client import Client
 from tmesh.node.health import explain_wait
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
+from tmesh.node.result_text import format_label, format_ruling, format_slot
 from tmesh.node.storage.beliefs import parse_numbers
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named, read_at_most
 from tmesh.support.settings import within
-from tmesh.support.text import escape_controls
+from tmesh.support.text import escape_controls, quote_text
 
 _MAX_TRAIL_BYTES = 1 << 26
 
@@ -205,8 +208,8 @@ def print_result(
     if isinstance(result, Provisional):
         line = f"provisional, witnesses {result.witnesses}: {line}"
     elif fields["kind"] == "choice":
-        line = result.label
-    print(escape_controls(f"{result.slot.name}: {line}" if named else line), flush=True)
+        line = format_label(result.label)
+    print(escape_controls(f"{format_slot(result.slot)}: {line}" if named else line), flush=True)
 
 
 def _is_in_frames(result: Certificate | Provisional) -> bool:
@@ -220,13 +223,13 @@ def format_value(value: Any) -> str:
         words = (f"{name}={','.join(f'{x:z.4f}' for x in place)}" for name, place in places)
         return shlex.join(words)
     if isinstance(value, dict) and "verdict" in value:
-        return f"{value['verdict']} {value['name']}"
+        return format_ruling(value["name"], value["verdict"])
     if isinstance(value, dict):
         frames = {agent: ",".join(f"{part:.6f}" for part in q) for agent, q in value.items()}
         return " ".join(f"{agent}={frame}" for agent, frame in frames.items())
     if isinstance(value, list):
         return " ".join(map(str, value))
-    return "inconclusive" if value is None else value
+    return "inconclusive" if value is None else format_label(value)
 
 
 def format_spread(kind: str, spread: Sequence[float]) -> str:
@@ -272,12 +275,28 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
             _is_in_frames(certificate) and not own_frame
         ),
     }
+    if is_undecided(verdict):
+        cause = certificate.cause or name_possible_causes(verdict.backed)
+        notes[f"the transaction is undecided because of {cause}"] = True
     if verdict.kind == "trail" and (fields := plugs.describe_chart(verdict.answer)):
         from tmesh.cli.poses.levels import summarise_levels
 
         notes[f"the map has {summarise_levels(fields)}"] = True
     for note in [*certificate.warnings, *filter(notes.get, notes), *list_reasons(verdict.reasons)]:
         print(f"note: {escape_controls(note)}", file=sys.stderr)
+
+
+def explain_no_commit(certificate: Certificate) -> str:
+    """Say what a certificate holds in place of the commit that the caller demands."""
+    fields = describe_result(certificate)
+    if fields["kind"] != "transaction":
+        return f"its value is of the kind {fields['kind'] or 'none'}, and no transaction"
+    name = quote_text(fields["value"]["name"])
+    if fields["value"]["verdict"] == "abort":
+        return f"{name} was aborted"
+    if fields["value"]["verdict"] == "undecided":
+        return f"{name} is undecided because of {fields['cause']}"
+    return f"its transaction is {name}" if fields["backed"] else "its value is not backed"
 
 
 def explain_delay(folder: Path, resource: str = "") -> str:

@@ -18,6 +18,7 @@ from tmesh.fusion import Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence, to_plain
 from tmesh.node.own_frame import find_mismatch
+from tmesh.node.result_text import format_resource
 from tmesh.node.storage.beliefs import uses_agent_numbers
 from tmesh.node.streams.client import ClientStream, ClientTick
 from tmesh.node.streams.lines import describe_certificate, describe_estimate
@@ -183,7 +184,7 @@ def _format_tick(fields: Mapping[str, Any]) -> str:
         from tmesh.cli.poses.levels import summarise_levels
 
         state += f", {summarise_levels(fields['value'])}"
-    name = f"{fields['resource']}, tick {fields['number']}{generation}"
+    name = f"{format_resource(fields['resource'])}, tick {fields['number']}{generation}"
     value = format_value(fields.get("own_value", fields["value"]))
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))
     return escape_controls(f"{name}, {state}: {value}")

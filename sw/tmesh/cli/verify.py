@@ -33,10 +33,17 @@ def verify(
             "--backed", help="Fail unless the value's evidence suffices to withstand liars."
         ),
     ] = False,
+    commits: Annotated[
+        str | None,
+        typer.Option(
+            metavar="NAME", help="Fail unless it is the backed commit of the transaction NAME."
+        ),
+    ] = None,
 ) -> None:
     """Check a certificate or receipt with the swarm file alone, and print the outcome."""
     from tmesh.cli.ledger_text import holds_receipt, verify_receipt
     from tmesh.cli.node_text import (
+        explain_no_commit,
         may_be_old,
         print_notes,
         print_result,
@@ -49,6 +56,12 @@ def verify(
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
+    if commits is not None and keys is not None:
+        raise InvalidInput("--commits: it needs the swarm file, and not --keys")
+    if commits is not None and (holds_receipt(certificate) or holds_ticks(certificate)):
+        raise InvalidCertificate(
+            f"{certificate}: it is a receipt or a recording, not a transaction"
+        )
     if keys is None and holds_receipt(certificate):
         verify_receipt(certificate, swarm, as_json)
         return
@@ -56,6 +69,8 @@ def verify(
         verify_ticks(certificate, swarm, as_json, backed)
         return
     if keys is not None or (may_be_old(certificate) and older.is_of_first_release(certificate)):
+        if commits is not None:
+            raise InvalidCertificate(f"{certificate}: a file of this age holds no transaction")
         if backed:
             raise InvalidInput("--backed: a file of this kind does not count its witnesses")
         for finding in older.verify_library_file(certificate, keys):
@@ -71,6 +86,8 @@ def verify(
         ) from None
     if backed and not getattr(result, "backed", False):  # a certificate of rounds lacks the flag
         raise InvalidCertificate(f"{certificate}: it is genuine, but its value is not backed")
+    if commits is not None and not result.commits(commits):
+        raise InvalidCertificate(f"{certificate}: it is genuine, but {explain_no_commit(result)}")
     result = warn_of_renumbering(result, members)
     print_result(result, as_json, named=True)
     if not as_json:

@@ -20,6 +20,7 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader
+from tmesh.fusion.transactions.causes import Undecided
 from tmesh.support.errors import InvalidInput
 from tmesh.support.pickles import restore_fields
 
@@ -112,6 +113,8 @@ class Diagnostics:
     settled: bool = dataclasses.field(default=True, repr=False)
     #: For traced frames in all arithmetics but 3, the states, cycles and entropies on the way.
     stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)
+    #: Why a transaction is undecided; None for any other result.
+    cause: Undecided | None = dataclasses.field(default=None, compare=False, repr=False)
 
     __setstate__ = restore_fields
 
@@ -201,6 +204,10 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     def explain_mismatch(self, answer: AnswerT, evidence: EvidenceT) -> str | None:
         """Say why `answer` is to another question than `evidence`, or return None if it is not."""
         return None
+
+    def make_provisional(self, answer: AnswerT) -> AnswerT:
+        """Return what a caller may see of `answer` before a quorum has voted. By default, all."""
+        return answer
 
     def is_contested(self, answer: AnswerT) -> bool:
         """Return whether fusion had to discard mesh links whose measurements contradict the others.

@@ -15,7 +15,8 @@ from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.outsiders import TeamReports
 from tmesh.fusion.reports import Decoded, decode_report
-from tmesh.fusion.value import NO_WITNESSES, Value
+from tmesh.fusion.transactions.causes import Undecided
+from tmesh.fusion.value import NO_WITNESSES, Value, is_commit_of, is_undecided
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -95,6 +96,10 @@ class Fused(Diagnostics):
     def ambiguous(self) -> bool:
         """Whether a grossly different map or set of frames explains the evidence nearly as well."""
         return self.verdict.ambiguous or self.unconfirmed
+
+    def commits(self, name: str) -> bool:
+        """Tell whether the result is the backed commit of the transaction `name`."""
+        return is_commit_of(self.verdict, name)
 
 
 def collapse(
@@ -238,6 +243,21 @@ def measure_spread(
         return ()
     readings = {author: report.reading for author, report in witnesses.items()}
     return kind.measure_spread(verdict.answer, Testimony(readings, options, 0, faults, False))
+
+
+def find_cause(
+    verdict: Value, reports: Mapping[int, bytes], agents: int, faults: int
+) -> Undecided | None:
+    """Return `Fused.cause` for a finished value, if the `reports` that an agent holds give it."""
+    from tmesh.core.devices import open_device
+
+    if not is_undecided(verdict):
+        return None
+    code = verdict.encoded[:1]  # reports of other kinds can be slow to decode and to fuse
+    own = {author: report for author, report in reports.items() if report.startswith(code)}
+    with open_device("model", ENGINE) as model:
+        fused = collapse(own, agents, faults, model)
+    return fused.cause if fused.verdict == verdict else None
 
 
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:

@@ -10,6 +10,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kinds import KINDS, AnyKind, find_simple_kind, read_kind
 from tmesh.fusion.robust_mean import check_frames
+from tmesh.fusion.transactions.kind import Ruling, is_ruling_on
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
@@ -125,3 +126,32 @@ class Value:
         """
         check_frames(self)
         return KINDS[self.kind].get_frame(self.answer, checks.integer("agent", agent))
+
+
+def get_ruling(value: Value) -> Ruling | None:
+    """Return the name and the verdict of a transaction, or None for a value of another kind."""
+    return value.answer if isinstance(value.answer, Ruling) else None
+
+
+def is_commit_of(value: Value, name: str) -> bool:
+    """Tell whether `value` is the backed commit of the transaction `name`."""
+    if not isinstance(name, str):
+        raise InvalidInput(f"name must be text, not {type(name).__name__}")
+    ruling = get_ruling(value)
+    if ruling is None or not value.backed:
+        return False
+    return ruling.verdict == "commit" and is_ruling_on(ruling, name)
+
+
+def is_undecided(value: Value) -> bool:
+    """Tell whether `value` is a transaction that neither committed nor aborted."""
+    ruling = get_ruling(value)
+    return ruling is not None and ruling.verdict == "undecided"
+
+
+def make_provisional(value: Value) -> Value:
+    """Return what a caller may see of `value` before a quorum has voted."""
+    kind = find_simple_kind(value.encoded)
+    if kind is None:
+        return value
+    return Value.from_answer(kind, kind.make_provisional(value.answer), value.backed)

@@ -7,7 +7,6 @@ commands.
 import asyncio
 import contextlib
 import dataclasses
-import difflib
 import json
 import select
 import socket
@@ -18,13 +17,21 @@ from typing import Any, Self
 from tmesh.fusion import Frames
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import CONTROL, open_socket_address
+from tmesh.node.control_arguments import (
+    ARGUMENTS,
+    add_warnings,
+    check_arguments,
+    parse_line,
+    parse_update,
+    read_belief_numbers,
+    warn_of_unused,
+)
 from tmesh.node.ledger.plain import describe_failure
 from tmesh.node.ledger.server import answer_call
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
-from tmesh.node.storage.beliefs import parse_numbers
 from tmesh.node.streams.server import serve_stream
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
@@ -40,29 +47,6 @@ GRACE = 0.2
 #: The turns of the event loop that asyncio needs to hand over a new connection. A server that
 #: closes meanwhile leaves the connection open, and its caller waits for ever.
 _ACCEPTING_TURNS = 8
-
-_EVIDENCE_OPTIONS = ("kind", "tolerance_degrees", "frames", "one_sided")
-
-#: The required and the optional arguments of each command.
-_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
-    "decide": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
-    "answer": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
-    "believe": (("resource", "evidence"), ("max_age", "numbers", *_EVIDENCE_OPTIONS)),
-    "forget": (("resource",), ()),
-    "final": (("resource",), ("number",)),
-    "provisional": (("resource",), ("number",)),
-    "track": (("resource", "hertz"), ("max_age", "evidence", "time", *_EVIDENCE_OPTIONS)),
-    "certify_frames": (
-        ("evidence",),
-        ("number", "resource", "timeout", "tolerance_degrees", "one_sided"),
-    ),
-    "glue": ((), ("number", "resource", "tolerance_degrees", "resilience")),
-    "amend": (("swarm",), ()),
-    **dict.fromkeys(("status", "watch", "questions"), ((), ())),
-}
-
-#: This command checks its own arguments. Beside another one, its key is a client's extra data.
-_LEDGER = "ledger"
 
 
 class Control:
@@ -107,19 +91,21 @@ class Control:
         with contextlib.ExitStack() as stack:
             stack.callback(writer.close)
             try:
-                command = _parse_line(await reader.readline())
-                _check_arguments(command)
+                command = parse_line(await reader.readline())
+                check_arguments(command)
+                warnings = warn_of_unused(command)
                 await self._number_neighbours(command)
                 if fields := command.get("track"):
                     name, max_age = (fields["resource"], fields["hertz"]), fields.get("max_age")
                     with self._node.stream(*name, max_age=max_age) as stream:
-                        await serve_stream(stream, fields, _parse_update, reader, writer)
+                        await serve_stream(stream, fields, parse_update, reader, writer, warnings)
                     return
                 watchdog = _cancel_on_hang_up(asyncio.current_task(), reader, writer)
                 stack.callback(asyncio.create_task(watchdog).cancel)
                 async with contextlib.aclosing(self._answer(command)) as replies:
                     async for reply in replies:
-                        writer.write(json.dumps(reply, ensure_ascii=False).encode() + b"\n")
+                        line = json.dumps(add_warnings(reply, warnings), ensure_ascii=False)
+                        writer.write(line.encode() + b"\n")
                         await writer.drain()
             except (TMeshError, ValueError) as error:
                 failure: dict[str, Any] = {"error": str(error)}
@@ -146,7 +132,7 @@ class Control:
             case {"status": _}:
                 yield node.status()
             case {"believe": {"resource": str(name), "evidence": _} as fields}:
-                max_age, numbers = fields.get("max_age"), parse_numbers(fields.get("numbers"))
+                max_age, numbers = fields.get("max_age"), read_belief_numbers(fields)
                 node.believe(name, parse_evidence(fields), max_age=max_age, numbers=numbers)
                 yield {}
             case {"forget": {"resource": str(name)}}:
@@ -180,7 +166,7 @@ class Control:
                 options = _select_keys(fields, "number", "resource", "timeout")
                 yield (await node.certify_frames(links, **options)).to_dict()
             case {"glue": dict(fields)}:
-                yield (await node.glue(**_select_keys(fields, *_ARGUMENTS["glue"][1]))).to_dict()
+                yield (await node.glue(**_select_keys(fields, *ARGUMENTS["glue"][1]))).to_dict()
             case {"ledger": call}:
                 async with contextlib.aclosing(answer_call(node.ledger, call)) as replies:
                     async for reply in replies:
@@ -191,47 +177,6 @@ class Control:
 
 def _select_keys(fields: dict[str, Any], *keys: str) -> dict[str, Any]:
     return {key: fields[key] for key in keys if key in fields}
-
-
-def _parse_line(line: bytes) -> Any:
-    try:
-        return json.loads(line)
-    except (ValueError, RecursionError) as error:
-        raise InvalidInput(f"control: the line is not JSON: {error}") from None
-
-
-def _parse_update(line: bytes) -> dict[str, Any]:
-    """Parse a further line of the command `track`, which holds evidence."""
-    fields = _parse_line(line)
-    _check_keys("track", fields, ("evidence",), ("time", *_EVIDENCE_OPTIONS))
-    return fields
-
-
-def _check_arguments(command: object) -> None:
-    """Raise `InvalidInput` for an unknown command, or a missing or misspelt argument.
-
-    A misspelt `number` would decide slot 0 for good. Other keys pass, as clients' extra data.
-    """
-    if not isinstance(command, dict) or not command.keys() & {*_ARGUMENTS, _LEDGER}:
-        known = ", ".join([*_ARGUMENTS, _LEDGER])
-        raise InvalidInput(f"control: this command is unknown; use {known}")
-    for name in command.keys() & _ARGUMENTS.keys():
-        _check_keys(name, command[name], *_ARGUMENTS[name])
-
-
-def _check_keys(
-    name: str, fields: object, required: tuple[str, ...], optional: tuple[str, ...]
-) -> None:
-    given = fields if isinstance(fields, dict) else {}
-    known = *required, *optional, "number"  # `believe` has always ignored a `number`
-    unknown_keys = [key.casefold() for key in given if key not in known]
-    for key in required + optional:
-        if key in required and key not in given:
-            raise InvalidInput(f"{name}: `{key}` is missing")
-        if key in given or not unknown_keys:
-            continue
-        if near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68):
-            raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
 
 
 async def _cancel_on_hang_up(

@@ -19,6 +19,8 @@ from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Choice
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_value, read_weights
+from tmesh.fusion.transactions.causes import Undecided
+from tmesh.fusion.value import get_ruling
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.counters import DecisionCounters
@@ -29,13 +31,13 @@ from tmesh.node.inquiry import Inquiry
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.members import Swarm
 from tmesh.node.network.transport import READING, Messenger
+from tmesh.node.result_text import format_label, format_ruling, format_slot
 from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.beliefs import Beliefs
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.records import Records
 from tmesh.support import older
 from tmesh.support.errors import FileError, InvalidInput, NotSupported, TMeshError
-from tmesh.support.text import escape_controls
 
 log = logging.getLogger("tmesh.node")
 
@@ -175,6 +177,10 @@ class Host(abc.ABC):
     def describe_agent(self) -> dict[str, Any]:
         """Return the entries of the node's status that describe the agent."""
 
+    def get_cause(self, slot: Slot) -> Undecided | None:
+        """Return why a slot's transaction is undecided, if the node knows."""
+        return None
+
     @abc.abstractmethod
     def _resume(self) -> None:
         """Do the protocol's start-up work. In *rounds*, that resumes the journal's decisions."""
@@ -272,7 +278,7 @@ class Host(abc.ABC):
         """Archive a certificate, and wake the callers that wait for it."""
         self._flush_outbox()  # the certificate may hold a vote of this node that is not on disk yet
         if self.archive.add(certificate):
-            log.info("%s", escape_controls(f"{certificate.name}: {_summarise(certificate)}"))
+            log.info("%s: %s", format_slot(certificate.slot), _summarise(certificate))
             self.certificates.publish(certificate)
             self._news.publish(certificate, certificate.slot)
 
@@ -348,11 +354,13 @@ class Host(abc.ABC):
 
 
 def _summarise(certificate: Certificate) -> str:
-    """Describe a certified value for the log: the winner of a choice, or else its first numbers."""
+    """Describe a certified value for the log: a label, a verdict, or else its first numbers."""
     if isinstance(certificate, ValueCertificate) and not certificate.labels:
+        if ruling := get_ruling(certificate.verdict):
+            return format_ruling(ruling.name, ruling.verdict)
         value = describe_value(certificate.verdict)["value"]
         return "inconclusive" if value is None else reprlib.repr(value)
-    return certificate.label
+    return format_label(certificate.label)
 
 
 def list_labels(evidence: Evidence | None) -> tuple[str, ...]:

@@ -288,7 +288,7 @@ class MeshHost(Host):
         return self.swarm.geneses[self.swarm.find_generation(certificate)].has_ledger
 
     def _settle(self, certificate: Certificate) -> None:
-        self._announce(self._warn_of_renumbering(certificate))
+        self._announce(self._add_warnings(certificate))
         if certificate.slot == self._membership.reserved_slot:
             self._advance_membership()
 
@@ -304,9 +304,14 @@ class MeshHost(Host):
             return certificate
         warnings = find_case_clash([*certificate.labels, *labels])
         labelled = certificate.with_labels(labels or certificate.labels)
-        return self._warn_of_renumbering(dataclasses.replace(labelled, warnings=warnings))
+        return self._add_warnings(dataclasses.replace(labelled, warnings=warnings))
 
-    def _warn_of_renumbering(self, certificate: Certificate) -> Certificate:
+    def _add_warnings(self, certificate: Certificate) -> Certificate:
+        lower = self.archive.find_lower_commit(certificate.slot)
+        if lower is not None and isinstance(certificate, ValueCertificate):
+            warning = f"number {lower} of this resource has already committed a transaction"
+            warnings = *certificate.warnings, warning
+            certificate = dataclasses.replace(certificate, warnings=warnings)
         origin = self._membership.heritage.find_origin(certificate)
         return warn_of_renumbering(certificate, self.swarm, origin)
 

@@ -44,6 +44,7 @@ from tmesh.node.network.exchange import Exchange
 from tmesh.node.network.transport import Messenger, Wire
 from tmesh.node.network.udp import UdpWire
 from tmesh.node.protocols import load_rounds
+from tmesh.node.replies import summarise_final
 from tmesh.node.sections_host import SectionsHost
 from tmesh.node.storage.beliefs import describe_limits
 from tmesh.node.streams.recording import RECORD_BYTES, Recorder
@@ -365,8 +366,8 @@ class Node:
     async def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
         """Fuse the evidence that this node has for a slot so far, without waiting for a quorum.
 
-        If the slot is already final, return its certificate instead. Raises `InvalidInput` if the
-        slot is not open at this node.
+        If the slot is already final, return its certificate instead. Until then, a transaction
+        never commits, but is undecided. Raises `InvalidInput` if the slot is not open at this node.
         """
         return await self._host.find_provisional(self._name_slot(resource, number))
 
@@ -428,7 +429,7 @@ class Node:
             **host.describe_agent(),
             **host.accelerator.describe(),
             "final": [
-                {"decision": certificate.name, "outcome": certificate.label}
+                summarise_final(certificate, host.get_cause(certificate.slot))
                 for certificate in host.archive.last(SHOWN)
             ],
             "certificates": len(host.archive),

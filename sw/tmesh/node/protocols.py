@@ -15,6 +15,7 @@ from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.records import Content, JournalEntry
 from tmesh.core.config import CoreConfig
 from tmesh.fusion import Value
+from tmesh.node.result_text import format_slot
 from tmesh.node.warm_up import compile_fusion
 from tmesh.support import older
 
@@ -109,7 +110,7 @@ class Sections(NodeProtocol):
             for (form, epoch), _, body, _ in entry.read_items():
                 vote = f"{form.name.lower()} epoch {epoch}" if epoch else form.name.lower()
                 description = f"{vote} {body.hex()[:32]}".strip()
-            yield f"{entry.slot.name}: {description}"
+            yield f"{format_slot(entry.slot)}: {description}"
 
     @staticmethod
     def make_key(certificate: Certificate, *, inherited: bool = False) -> bytes:

@@ -12,6 +12,8 @@ from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_value, to_plain
 from tmesh.fusion.rays import parse_rotation
+from tmesh.fusion.transactions.causes import Undecided, name_possible_causes
+from tmesh.fusion.value import get_ruling, is_undecided
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
@@ -32,7 +34,19 @@ def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
         fields |= {"late": result.late, "stood": result.stood, "warnings": list(result.warnings)}
         fields["own_value"] = to_plain(result.own_value)
         fields["spread"] = list(result.spread)
+        if is_undecided(result.verdict):
+            fields["cause"] = result.cause or name_possible_causes(result.backed)
     return fields | {"signers": result.signers.bit_count(), "certificate": result.encoded.hex()}
+
+
+def summarise_final(certificate: Certificate, cause: Undecided | None) -> dict[str, Any]:
+    """Return a certificate's row in the status. That of a transaction has its verdict."""
+    row: dict[str, Any] = {"decision": certificate.name, "outcome": certificate.label}
+    if isinstance(certificate, ValueCertificate) and get_ruling(certificate.verdict):
+        fields = describe_result(dataclasses.replace(certificate, cause=cause))
+        row |= {"resource": fields["resource"], "number": fields["number"], **fields["value"]}
+        row["cause"] = fields.get("cause")
+    return row
 
 
 def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
@@ -51,6 +65,7 @@ def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
         warnings=warnings,
         own_value=own_value,
         spread=tuple(fields.get("spread", ())),
+        cause=next((cause for cause in Undecided if cause == fields.get("cause")), None),
         spelling=None,  # the labels are the caller's own
     )
 

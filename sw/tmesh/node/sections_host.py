@@ -38,7 +38,9 @@ from tmesh.consensus.wire.encoding import octets
 from tmesh.fusion import KINDS, Value, check_report, encode_evidence
 from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable, is_simple_evidence
 from tmesh.fusion.reports import is_trail
-from tmesh.fusion.section import measure_spread
+from tmesh.fusion.section import find_cause, measure_spread
+from tmesh.fusion.transactions.causes import Undecided
+from tmesh.node.absences import Absences
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
@@ -93,6 +95,8 @@ class _Part(NamedTuple):
     spread: tuple[float, ...] = ()
     #: Its section, if only a fusion can tell whether its timely report counted.
     unchecked: Collapse | None = None
+    #: Why the reports that it held leave a transaction undecided.
+    cause: Undecided | None = None
 
 
 class SectionsHost(MeshHost):
@@ -113,7 +117,7 @@ class SectionsHost(MeshHost):
         self._unspent: dict[Slot, int] = {}
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
-        self._reachable: set[int] = set()
+        self._absences = Absences()
         self._group: Multicast | None = None
         self._broadcaster: Broadcaster | None = None
         #: The members whose setting `multicast` differs from this node's.
@@ -250,6 +254,9 @@ class SectionsHost(MeshHost):
             "multicast_differs": sorted(self._misfits & self._find_reachable()),
         }
 
+    def get_cause(self, slot: Slot) -> Undecided | None:
+        return self._parts.get(slot, _Part()).cause
+
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
         """Encode evidence as a report. Raises `InvalidInput` if other members would refuse it."""
         self._own_frame.check_evidence(evidence)
@@ -265,13 +272,15 @@ class SectionsHost(MeshHost):
         unchecked: Collapse | None,
     ) -> None:
         slot, spread = certificate.slot, tuple[float, ...]()
+        cause = None
         if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
             own = reports.get(self.agent.me, b"") if counted else None
             if isinstance(certificate, ValueCertificate):
                 agents, faults = len(self.swarm.members), certificate.deciders.faults
                 spread = measure_spread(certificate.verdict, reports, agents, faults)
+                cause = find_cause(certificate.verdict, reports, agents, faults)
             others = reports.keys() - {self.agent.me}
-            _remember(self._parts, slot, _Part(own, bool(others), spread, unchecked))
+            _remember(self._parts, slot, _Part(own, bool(others), spread, unchecked, cause))
 
     async def _check_part(self, certificate: ValueCertificate) -> None:
         """Fuse the node's section, if the slot ended before it could tell whether it counted."""
@@ -381,10 +390,10 @@ class SectionsHost(MeshHost):
             self._note_returned()
 
     def _note_returned(self) -> None:
-        """Tell the agent of the members that have become reachable since the last call."""
+        """Tell the agent of the members that heartbeats show to be back."""
+        self._absences.note_absent(self.agent.count_misses(), self._loop.time())
         reachable = self._find_reachable()
-        self.agent.note_returned(bitmap(reachable - self._reachable))
-        self._reachable = reachable
+        self.agent.note_returned(self._absences.find_returned(reachable, self._reach.last_heard))
 
     def _keep_up(self) -> None:
         super()._keep_up()
@@ -492,6 +501,7 @@ class SectionsHost(MeshHost):
             counted = verdict is not None and instance.has_counted(verdict)
             unchecked = None if verdict is None else instance.find_unchecked(verdict)
             self._note_part(certificate, instance.section.reports, counted, unchecked)
+        self._absences.note_absent(self.agent.count_misses(), self._loop.time())
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
             certificate = self._add_own_fields(certificate)
@@ -509,8 +519,9 @@ class SectionsHost(MeshHost):
         return self._add_own_fields(certificate)
 
     def _add_own_fields(self, certificate: ValueCertificate) -> ValueCertificate:
-        if spread := self._parts.get(certificate.slot, _Part()).spread:
-            certificate = dataclasses.replace(certificate, spread=spread)
+        part = self._parts.get(certificate.slot, _Part())
+        if part.spread or part.cause:
+            certificate = dataclasses.replace(certificate, spread=part.spread, cause=part.cause)
         return self._own_frame.localise(certificate)
 
 

@@ -11,6 +11,12 @@ _UPPER_CONTROLS = r"\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff
 
 _CONTROLS = re.compile(rf"[\x00-\x1f{_UPPER_CONTROLS}]")
 
+#: Letters and marks that count as printable, but show nothing.
+_BLANKS = re.compile(r"[\u034f\u115f\u1160\u2800\u3164\uffa0\ufe00-\ufe0f\U000e0100-\U000e01ef]")
+
+#: The scripts before this character, such as Latin, Greek and Cyrillic, need no invisible ones.
+_FIRST_JOINING = "\u0590"
+
 #: A spreadsheet runs a cell with this start as a formula. A signed number is harmless.
 _FORMULA = re.compile(r"\s*([=@]|[+-](?!\.?\d[\d.,]*([eE][+-]?\d+)?\Z))")
 
@@ -18,6 +24,30 @@ _FORMULA = re.compile(r"\s*([=@]|[+-](?!\.?\d[\d.,]*([eE][+-]?\d+)?\Z))")
 def escape_controls(text: str) -> str:
     """Escape the characters that could break a line or steer a terminal, in Python's notation."""
     return _CONTROLS.sub(lambda match: ascii(match[0])[1:-1], text)
+
+
+def escape_invisibles(text: str) -> str:
+    """Escape controls, and the invisible characters that could make two texts look alike.
+
+    Emoji and some scripts need such characters. They stay after a visible character of those.
+    """
+    shown = []
+    may_join = False
+    for character in escape_controls(text):
+        if character.isprintable() and not _BLANKS.match(character):
+            may_join = character >= _FIRST_JOINING
+        elif not may_join:
+            character = ascii(character)[1:-1]
+        shown.append(character)
+    return "".join(shown)
+
+
+def quote_text(text: str, mark: str = "'") -> str:
+    """Put `text` between two quotation marks, and escape whatever could end it early."""
+    if mark in text:
+        mark = '"'
+    escaped = text.replace("\\", "\\\\").replace(mark, f"\\{mark}")
+    return f"{mark}{escape_invisibles(escaped)}{mark}"
 
 
 def format_json(value: object, indent: int | None = None) -> str:

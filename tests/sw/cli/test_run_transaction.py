@@ -98,3 +98,18 @@ def test_a_campaign_varies_the_liars(tmp_path, monkeypatch):
     assert not main(["campaign", "liars.toml", "--workers", "1"])
     rows = csv.DictReader(Path("liars.csv").read_text("utf-8").splitlines())
     assert [(float(row["pruned"]), float(row["error"])) for row in rows] == [(0, 0), (2, 0)]
+
+
+@pytest.mark.slow
+def test_a_campaign_tells_each_verdict_and_its_cause(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    for name, belief in ("yes", 0.9), ("no", 0.1), ("tie", 0.5):
+        Path(f"{name}.csv").write_text("belief\n" + f"{belief}\n" * 4, "utf-8")
+    Path("vote.toml").write_text('agents = 4\nquestion.kind = "transaction"\n', "utf-8")
+    varied = 'vary.evidence = ["yes.csv", "no.csv", "tie.csv"]'
+    Path("all.toml").write_text(f'seeds = 1\nscenario = "vote.toml"\n{varied}\n', "utf-8")
+    assert not main(["campaign", "all.toml", "--workers", "1"])
+    assert "| 1 abort |" in capsys.readouterr().out
+    rows = csv.DictReader(Path("all.csv").read_text("utf-8").splitlines())
+    results = [(row["verdict"], row["cause"]) for row in rows]
+    assert results == [("commit", ""), ("abort", ""), ("undecided", "a near tie")]

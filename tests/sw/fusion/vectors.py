@@ -15,12 +15,22 @@ def state_close_vote(last_belief: int) -> list[Transaction]:
     return [Transaction("pad 3", p) for p in (0.875, 0.625, 0.25, 0.25, last_belief / 2**16)]
 
 
+def state_beliefs(*beliefs: int) -> list[Transaction]:
+    return [Transaction("pad 3", belief / 2**16) for belief in beliefs]
+
+
 EVIDENCE = {
     "choice": ["a", {"a": 1, "b": 2}, "b", None],
     "point": [Point([i / 3, -i]) for i in range(4)],
     **{name: sample.state_evidence() for name, sample in SAMPLES.items() if name != "trail"},
     "barely undecided transaction": state_close_vote(38464),
     "barely committed transaction": state_close_vote(38465),
+    "transaction barely without a conflict": state_beliefs(39322, 39322, 32773, 0),
+    "transaction with a bare conflict": state_beliefs(39322, 39322, 32774, 0),
+    "transaction one conflict short of pruning": state_beliefs(39322, 39322, 39322, 32768, 0),
+    "transaction that less gossip would commit": state_beliefs(50635, 18431, 14285, 51432, 34733),
+    "transaction that more gossip would commit": state_beliefs(55221, 12332, 27525, 40552, 33909),
+    "transaction with only half in favour": state_beliefs(26214, 26214, 65536, 65536),
 }
 
 

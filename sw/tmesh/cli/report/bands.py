@@ -9,11 +9,13 @@ from scipy.stats import binomtest, quantile_test
 
 from tmesh.simulation.payments.protocol import PAYMENT_METRICS
 from tmesh.simulation.studies.study import METRICS, ONLY_ROUNDS, Study
-from tmesh.simulation.swarm.sections import QUESTION_METRICS
+from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.figures import check_suffix
 from tmesh.support.text import escape_controls
+
+_TITLES = METRICS | QUESTION_METRICS | TRANSACTION_METRICS | PAYMENT_METRICS
 
 
 def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
@@ -29,6 +31,7 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
 
     Raises `InvalidInput` for an unknown or empty column.
     """
+    _refuse_text(metric)
     columns = list(runs.columns)
     if "seed" not in columns[1:]:
         raise InvalidInput(f"runs must have varied keys and then a seed, not {columns}")
@@ -57,11 +60,16 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
     axes.set(
         xlabel=_escape_label(key),
         ylabel=metric,
-        title=(METRICS | QUESTION_METRICS | PAYMENT_METRICS).get(metric.split(".")[-1], ""),
+        title=_TITLES.get(metric.split(".")[-1], ""),
     )
     if others:
         axes.legend(frameon=False)
     return figure
+
+
+def _refuse_text(metric: str) -> None:
+    if str(metric).split(".")[-1] in ("verdict", "cause"):
+        raise InvalidInput(f"metric: {metric} is text; draw committed instead")
 
 
 def _escape_label(text: str) -> str:
@@ -84,6 +92,7 @@ def check_picture(study: Study, metric: str, path: Path) -> None:
     write a file with that suffix.
     """
     check_suffix(path)
+    _refuse_text(metric)
     known = list(METRICS)
     if columns := study.list_question_columns():
         known = [name for name in known if name not in ONLY_ROUNDS] + columns

@@ -14,7 +14,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.plurals import format_count
 from tmesh.fusion.explanation import explain_unbacked
-from tmesh.support.text import escape_controls
+from tmesh.support.text import escape_controls, quote_text
 
 #: The rows of a table, and the pruned agents or links, that the terminal shows.
 MAX_ROWS, _MAX_LISTED = 10, 6
@@ -227,7 +227,7 @@ def describe_value(kind: str, components: Sequence[str], value: Any) -> str:
     if value is None:
         return "inconclusive"
     if kind == "choice":
-        return f"'{value}'"
+        return quote_text(value)
     if kind == "attitude":
         return _describe_rotation(value)
     if kind == "frames":

@@ -16,7 +16,7 @@ from tmesh.cli.report.run_transaction import TransactionStory
 from tmesh.fusion import Fused, Value
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.simulation.swarm.result import Answer, SectionResult
-from tmesh.support.text import escape_controls
+from tmesh.support.text import escape_controls, quote_text
 
 #: A figure's name, its value, and its unit.
 Row = tuple[str, str, str]
@@ -233,6 +233,8 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
     elif not answer.certificate.verdict.backed:
         cause = explain_unbacked(kind, False, result.genesis.faults)
         yield f"The result for the {kind} is not backed: {cause}."
+    if answer.fused and answer.fused.cause:
+        yield f"The transaction is undecided because of {answer.fused.cause}."
     if kind == "frames" and answer.value:
         yield from _explain_frames(answer, result)
 
@@ -278,6 +280,6 @@ def _name_value(answer: Answer, value: Value) -> str:
         frame = "an ambiguous common frame" if judged.ambiguous else "a common frame"
         return f"{frame} for {len(value.result):,} of {format_count(len(table.names), 'agent')}"
     if kind == "transaction":
-        return f"the verdict {value.result.verdict} on '{value.result.name}'"
+        return f"the verdict {value.result.verdict} on {quote_text(value.result.name)}"
     plain = convert_value(table, value.result)
     return f"the {kind} {describe_value(kind, name_components(table), plain)}"

@@ -18,7 +18,7 @@ from tmesh.fusion.section import choose_question
 from tmesh.fusion.transactions.course import RoundHistory, replay_rounds
 from tmesh.fusion.transactions.stages import ENTROPY_LIMIT, GOSSIP_ROUNDS, HYPEREDGE_SIZE
 from tmesh.simulation.swarm.result import Answer, SectionResult
-from tmesh.support.text import escape_controls
+from tmesh.support.text import quote_text
 
 _TITLE_COLUMNS = 17
 
@@ -54,7 +54,7 @@ class TransactionStory:
 
     def tell_stages(self, columns: int) -> str:
         """Return the introduction, and a short paragraph for each stage."""
-        task = f"decide on '{escape_controls(self.answer.value.name)}'"
+        task = f"decide on {quote_text(self.answer.value.name)}"
         lines = [*textwrap.wrap(" ".join(tell_swarm(self.result, self.answer, task)), columns), ""]
         paragraphs = {
             "   Qubits": self._tell_beliefs(),

@@ -19,6 +19,8 @@ from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.fusion import Value
+from tmesh.fusion.transactions.causes import Undecided
+from tmesh.fusion.value import is_commit_of
 from tmesh.support import older
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
@@ -79,6 +81,14 @@ class Certificate(abc.ABC):
         if self.deciders.members >> len(keys):
             raise InvalidCertificate(f"there are no more than {len(keys)} agents")
         self._check_signatures(keys)
+
+    def commits(self, name: str) -> bool:
+        """Tell whether this is the final, backed commit of the transaction `name`.
+
+        Act on a transaction only if so. Names are compared in Unicode's NFC. This checks no
+        signature, so verify a certificate first, unless it comes from your own node.
+        """
+        return False
 
     @property
     @abc.abstractmethod
@@ -199,13 +209,15 @@ class ValueCertificate(Certificate):
     stood: bool | None = dataclasses.field(default=None, compare=False)
     #: The result in this robot's frame, if the witnesses referred to frames that include it.
     own_value: Any = dataclasses.field(default=None, compare=False)
-    #: Messages for the user: labels differ in case alone, the value answers another question, or a
-    #: map has the agent numbers of earlier members.
+    #: Messages for the user: labels differ in case alone, the value answers another question, a
+    #: lower number has committed, or a map has the agent numbers of earlier members.
     warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
     #: `Fused.spread` among the reports that the node held; empty unless those were over 2f.
     spread: tuple[float, ...] = dataclasses.field(default=(), compare=False)
     #: The signed winner, if `labels` came from others and may spell it differently; else None.
     spelling: str | None = dataclasses.field(default=None, compare=False, repr=False)
+    #: `Fused.cause` of an undecided transaction, if the node's own reports give this value.
+    cause: Undecided | None = dataclasses.field(default=None, compare=False, repr=False)
 
     def __init__(
         self,
@@ -226,6 +238,7 @@ class ValueCertificate(Certificate):
         labels: Iterable[str] = (),
         spelling: str | None = None,
         spread: tuple[float, ...] = (),
+        cause: Undecided | None = None,
     ) -> None:
         if decision is not None:
             slot, deciders, labels = older.split_decision(decision)
@@ -249,9 +262,13 @@ class ValueCertificate(Certificate):
             own_value=own_value,
             warnings=warnings,
             spread=spread,
+            cause=cause,
             spelling=spelling if spelling == verdict.answer else None,
             vote=cast,
         )
+
+    def commits(self, name: str) -> bool:
+        return is_commit_of(self.verdict, name) and self.final
 
     def with_labels(self, labels: Iterable[str]) -> Self:
         """Return a copy of a choice's certificate that lists `labels` and the winner."""

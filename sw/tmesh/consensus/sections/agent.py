@@ -249,6 +249,10 @@ class SectionAgent:
         agent = checks.integer("agent", agent, 0, len(self.genesis.keys) - 1)
         self._scope.neighbour_lists[agent] = self._check_bitmask("neighbours", neighbours)
 
+    def count_misses(self) -> dict[int, int]:
+        """Return each absent member, and how often in a row the agent has awaited it in vain."""
+        return {member: self._scope.misses[member] for member in bits(self._scope.absent)}
+
     def note_returned(self, members: int) -> None:
         """Await the bitmask of `members` again, since the host has evidence that they are back.
 

@@ -18,6 +18,7 @@ from tmesh.consensus.wire.encoding import array, check_version, loaded, octets, 
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.fusion import Value
+from tmesh.fusion.value import is_commit_of
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
 DOMAIN = "tmesh slot certificate 1"
@@ -74,6 +75,10 @@ class SlotCertificate:
             signers=self.signers,
             signatures=self.signatures,
         )
+
+    def commits(self, name: str) -> bool:
+        """Tell whether this is the final, backed commit of the transaction `name`."""
+        return is_commit_of(self.verdict, name) and self.final
 
     @property
     def value(self) -> Any:

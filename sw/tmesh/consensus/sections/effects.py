@@ -68,6 +68,10 @@ class Provisional:
         """The preliminary result: a label, array, rotation or frames; None if inconclusive."""
         return self.verdict.result
 
+    def commits(self, name: str) -> bool:
+        """Return False, since only a certificate commits a transaction."""
+        return False
+
 
 @dataclasses.dataclass(frozen=True)
 class Finalised:

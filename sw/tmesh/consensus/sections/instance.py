@@ -28,6 +28,7 @@ from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.fusion import Value
+from tmesh.fusion.value import make_provisional
 from tmesh.support.errors import InvalidInput
 
 #: Epoch e lasts e times this many Δ. A third of epoch 2 is then the 2Δ that a proposer must wait.
@@ -176,8 +177,8 @@ class Instance:
         collapse = build_collapse(self.scope, self.section.items)
 
         def report(value: Value) -> None:
-            self.provisional = value
-            effect = Provisional(self.scope.slot, value, len(collapse.reports))
+            self.provisional = make_provisional(value)
+            effect = Provisional(self.scope.slot, self.provisional, len(collapse.reports))
             self.scope.agent.effects.append(effect)
 
         self._collapse(collapse, report)

@@ -48,6 +48,8 @@ class AgentScope:
     neighbour_lists: dict[int, int] = dataclasses.field(default_factory=dict)
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
+    #: How often each member has become absent since a section last had its opening.
+    misses: dict[int, int] = dataclasses.field(default_factory=dict)
     #: Whether the last slot may have ended without this agent, so that others count it as absent.
     was_missed: bool = False
     #: The effects of the present call.

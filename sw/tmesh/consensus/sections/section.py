@@ -8,7 +8,7 @@ import cbor2
 from tmesh.consensus.sections.effects import Collapse, Excluded
 from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, prove_fraud
 from tmesh.consensus.sections.scope import SlotScope
-from tmesh.consensus.wire.bitmasks import bits
+from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, early_value
 from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.reports import count_supporters
@@ -203,8 +203,16 @@ class Section:
             return False
         self._is_short = False
         self.closed_with = covered
-        self._scope.agent.absent |= deciders.members & ~covered & ~(1 << self._scope.me)
+        self._note_absent(deciders.members & ~covered & ~(1 << self._scope.me))
         return True
+
+    def _note_absent(self, missing: int) -> None:
+        agent = self._scope.agent
+        for member in bits(bitmap(agent.misses) & self.covered & ~agent.absent):
+            del agent.misses[member]
+        for member in bits(missing & ~agent.absent):
+            agent.misses[member] = agent.misses.get(member, 0) + 1
+        agent.absent |= missing
 
     def _find_awaited(self) -> int:
         """Return the bitmask of the members whose openings the agent still waits for."""

@@ -1,6 +1,7 @@
 """Reads a scenario's `evidence` table: a row for each agent, and a column for each outcome."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -37,25 +38,42 @@ def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> BeliefTa
     not fit the numbers of `agents` and `outcomes`, repeats an id, or has invalid probabilities. The
     error names the line, the cause and the fix.
     """
-    grid = parse_grid(path, text, frozenset(AGENT_KEYS))
+    table, has_header = split_belief_table(path, text, agents, outcomes)
+    agent = find_agent_column(table, outcomes)
+    columns = choose_outcome_columns(table.drop_columns(filter(None, [agent])), outcomes)
+    fix = "give each outcome a probability"
+    read_weights = partial(read_probabilities, table, columns=columns, fix=fix)
+    beliefs = read_agent_rows(table, agent, agents, read_weights)
+    if has_header:
+        table.add_note(f"the outcomes count from 0 in the order {list_titles(columns)}")
+    return beliefs
+
+
+def split_belief_table(
+    path: Path, text: str, agents: int, outcomes: int, known_keys: Sequence[str] = ()
+) -> tuple[Table, bool]:
+    """Split the text into cells, and tell whether it has a header. `known_keys` help to find it."""
+    grid = parse_grid(path, text, frozenset({*AGENT_KEYS, *known_keys}))
     # The header 0,1 of pandas is a distribution too. Only the number of rows tells it from data.
     is_from_pandas = len(grid.rows) == agents + 1 and is_counting(grid.rows[0].cells)
     if grid.header is None and (is_from_pandas or not any(map(_has_numbers, grid.rows))):
         grid = grid.promote_first_row()
     table = grid.to_table(outcomes)
     table.notes.extend(list_notes(text))
-    agent = _find_agent_column(table, outcomes)
-    columns = _choose_outcome_columns(table.drop_columns(filter(None, [agent])), outcomes)
+    return table, grid.header is not None
+
+
+def read_agent_rows(
+    table: Table, agent: Column | None, agents: int, read_weights: Callable[[Row], list[float]]
+) -> BeliefTable:
+    """Read one row for each of the `agents`, in the order of their ids, and normalise it."""
     rows_by_id = _sort_rows(table, agent) if agent else {}
     rows = list(rows_by_id.values()) or table.rows
-    fix = "give each outcome a probability"
-    weights = np.array([read_probabilities(table, row, columns, fix) for row in rows])
+    weights = np.array([read_weights(row) for row in rows])
     if len(rows) != agents:
         cause = f"the file has rows for {len(rows):,} agents, not {agents:,}"
         row = table.rows[min(agents, len(rows) - 1)]
         raise table.blame_row(row, cause, f"write a row for each, or set agents = {len(rows)}")
-    if grid.header is not None:
-        table.add_note(f"the outcomes count from 0 in the order {list_titles(columns)}")
     return BeliefTable(weights / weights.sum(axis=1, keepdims=True), table.notes, list(rows_by_id))
 
 
@@ -63,7 +81,7 @@ def _has_numbers(row: Row) -> bool:
     return any(parse_share(cell) is not None for cell in row.cells)
 
 
-def _find_agent_column(table: Table, outcomes: int) -> Column | None:
+def find_agent_column(table: Table, outcomes: int) -> Column | None:
     """Find the column that holds the agents' ids in a table of probabilities, or return None.
 
     A column with a known title, such as ``agent``, is preferred. The only other candidate is the
@@ -85,7 +103,7 @@ def _find_agent_column(table: Table, outcomes: int) -> Column | None:
     return first or Column.from_title(0, "#1")
 
 
-def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
+def choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     """Choose the columns that hold the probabilities, one for each outcome.
 
     If the table has too many, drop the columns of text, then those with numbers outside 0 to 1.
@@ -93,7 +111,7 @@ def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     """
     columns = table.columns
     if len(columns) > outcomes:
-        shares = {column: _list_numbers(table, column) for column in columns}
+        shares = {column: list_numbers(table, column) for column in columns}
         columns = [column for column in columns if shares[column]]
         bounded = [c for c in columns if all(0 <= share <= 1 for share in shares[c])]
         # If all probabilities are percentages, none of them is bounded.
@@ -105,7 +123,8 @@ def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     return columns
 
 
-def _list_numbers(table: Table, column: Column) -> list[float]:
+def list_numbers(table: Table, column: Column) -> list[float]:
+    """Return the numbers in a column, without its other cells."""
     shares = (parse_share(row.cells[column.position]) for row in table.rows)
     return [share for share in shares if share is not None]
 

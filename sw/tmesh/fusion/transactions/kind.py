@@ -1,6 +1,7 @@
 """The evidence, the result and the byte formats of a transaction."""
 
 import dataclasses
+import unicodedata
 from collections.abc import Iterable
 
 import numpy as np
@@ -9,8 +10,9 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader, encode_label, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.fusion.transactions.causes import Undecided
 from tmesh.fusion.transactions.course import replay_rounds
-from tmesh.fusion.transactions.stages import VERDICTS, Verdict, run_batch
+from tmesh.fusion.transactions.stages import ENTROPY_LIMIT, UNDECIDED, VERDICTS, Verdict, run_batch
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -50,10 +52,15 @@ class Transaction:
 
 @dataclasses.dataclass(frozen=True)
 class Ruling:
-    """The result of a transaction. Check both fields, since a rival may have taken the slot."""
+    """The result of a transaction. Before you act on it, call its certificate's `commits`."""
 
     name: str  #: the name with most witnesses
     verdict: Verdict  #: "commit", "abort" or "undecided"
+
+
+def is_ruling_on(ruling: Ruling, name: str) -> bool:
+    """Compare the names in Unicode's NFC. Another implementation may have signed another form."""
+    return unicodedata.normalize("NFC", ruling.name) == unicodedata.normalize("NFC", name)
 
 
 class TransactionKind(Kind[Transaction, float, Ruling]):
@@ -78,12 +85,17 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
         self, testimony: Testimony[float], core: CountingCore
     ) -> tuple[Ruling, Diagnostics]:
         undecided = Ruling(testimony.options.decode(), "undecided")
+        if testimony.is_tied:
+            return undecided, Diagnostics(cause=Undecided.TIED_RIVAL)
         if not self.is_backed(undecided, testimony):
-            return undecided, Diagnostics()
+            return undecided, Diagnostics(cause=Undecided.TOO_FEW_WITNESSES)
         authors = np.array(list(testimony.readings))
         beliefs = np.array(list(testimony.readings.values()))
         [verdict], [kept], [entropy] = run_batch(core, beliefs[None], testimony.faults)
         diagnostics = Diagnostics(pruned=tuple(authors[~kept].tolist()), entropy=float(entropy))
+        if verdict == UNDECIDED:
+            cause = Undecided.NO_MAJORITY if entropy < ENTROPY_LIMIT else Undecided.NEAR_TIE
+            diagnostics = dataclasses.replace(diagnostics, cause=cause)
         if testimony.traced:
             entropies = replay_rounds(core.open_model(), beliefs[kept]).entropies.tolist()
             diagnostics = dataclasses.replace(diagnostics, trace=tuple(enumerate(entropies)))
@@ -92,11 +104,15 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
     def is_backed(self, answer: Ruling, testimony: Testimony[float]) -> bool:
         return super().is_backed(answer, testimony) and not testimony.is_tied
 
+    def make_provisional(self, answer: Ruling) -> Ruling:
+        """Withhold a commit, since each side of a split could get one for its own rival."""
+        return Ruling(answer.name, "undecided") if answer.verdict == "commit" else answer
+
     def list_labels(self, report: Report[float]) -> Iterable[str]:
         return [report.options.decode()]
 
     def explain_mismatch(self, answer: Ruling, evidence: Transaction) -> str | None:
-        if answer.name == evidence.name:
+        if is_ruling_on(answer, evidence.name):
             return None
         return f"the transaction {evidence.name!r} lost this slot to {answer.name!r}"
 

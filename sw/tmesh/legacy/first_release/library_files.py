@@ -21,6 +21,7 @@ from tmesh.consensus.wire.encoding import array, loaded, number
 from tmesh.legacy.ledger import Equivocation, Event, Ledger
 from tmesh.legacy.ledger.ledger import decode_batch
 from tmesh.legacy.rounds.voter import read_record
+from tmesh.node.result_text import format_slot
 from tmesh.node.storage import Journal
 from tmesh.node.storage.journal import stored
 from tmesh.support.errors import InvalidInput, InvalidSignature
@@ -154,7 +155,7 @@ def _describe_votes(record: bytes) -> Iterator[str]:
 
 def _describe_certificate(certificate: Certificate) -> str:
     kind = "certificate" if certificate.final else "lock, not final,"
-    return f"{kind} of {certificate.decision.name}: outcome {certificate.outcome}"
+    return f"{kind} of {format_slot(certificate.slot)}: outcome {certificate.outcome}"
 
 
 def _verify_certificate(data: bytes, keys: KeySet) -> dict[str, Any]:

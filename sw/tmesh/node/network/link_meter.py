@@ -4,6 +4,7 @@ The count is that of ETX (De Couto et al., MobiCom 2003). Unicasts cannot serve,
 repeats them until they arrive. Nodes and the simulator share this code.
 """
 
+import heapq
 from collections import deque
 
 from tmesh.consensus.wire.bitmasks import bitmap, bits
@@ -11,7 +12,7 @@ from tmesh.consensus.wire.bitmasks import bitmap, bits
 #: Each agent broadcasts one probe a second. Those of this many seconds count.
 PROBE_WINDOW = 32
 
-#: A good link delivers at least this share of what the agent's best link does. Below it, an order
+#: A good link delivers at least this share of what the agent's best links do. Below it, an order
 #: and its answer need over twice as many tries, so that two hops on the best links are cheaper.
 GOOD_SHARE = 0.7
 
@@ -31,9 +32,13 @@ class LinkMeter:
         self._arrivals[neighbour].append(now)
 
     def select_good(self, neighbours: int, now: float) -> int:
-        """Return those of the bitmask `neighbours` that are heard well; without any probe, all."""
+        """Return those of the bitmask `neighbours` that are heard well; without any probe, all.
+
+        The second best link sets the standard. A neighbour can make its own link look perfect by
+        surplus probes, and so does a newcomer's first probe.
+        """
         shares = {agent: self._measure_share(agent, now) for agent in bits(neighbours)}
-        threshold = GOOD_SHARE * max(shares.values(), default=0)
+        threshold = GOOD_SHARE * min(heapq.nlargest(2, shares.values()), default=0)
         return bitmap(agent for agent, share in shares.items() if share >= threshold)
 
     def _measure_share(self, neighbour: int, now: float) -> float:
@@ -43,5 +48,4 @@ class LinkMeter:
         if not arrivals:
             return 0
         expected = min(now - self._first_arrivals[neighbour], PROBE_WINDOW)
-        # Surplus probes must not make the other links look weak.
         return len(arrivals) / max(expected, len(arrivals))

@@ -62,6 +62,11 @@ class Reach:
         if time >= self._heard.get(agent, (time, 0))[0] - MIN_GAIN:
             self._heard[agent] = time, 0
 
+    @property
+    def last_heard(self) -> dict[int, float]:
+        """The time of each member's last sign of life, at this node or at a relaying one."""
+        return {agent: time for agent, (time, _) in self._heard.items()}
+
     def list_reachable(self, now: float) -> list[Entry]:
         """List the members that this node heard from recently, directly or through other nodes.
 

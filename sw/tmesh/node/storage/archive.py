@@ -10,6 +10,7 @@ from pathlib import Path
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.wire.reconciliation import Reconciler
+from tmesh.fusion.value import get_ruling
 from tmesh.node.members import Swarm, names_deciders_of
 from tmesh.node.protocols import find_signing_protocol
 from tmesh.support.errors import FileError, InvalidCertificate, UnknownVersion
@@ -47,6 +48,7 @@ class Archive(Mapping[bytes, Certificate]):
         self._frames_keys: dict[bytes, bytes] = {}
         self._new_forks: list[tuple[bytes, bytes]] = []
         self._transaction_keys = set[bytes]()
+        self._lowest_commits: dict[bytes, int] = {}
         self._ledger_keys = set[bytes]()
         self._reconcilers: tuple[Reconciler, Reconciler] | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
@@ -157,6 +159,11 @@ class Archive(Mapping[bytes, Certificate]):
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))
 
+    def find_lower_commit(self, slot: Slot) -> int | None:
+        """Return the lowest number below a slot's own that has committed on the same resource."""
+        lowest = self._lowest_commits.get(slot.resource, slot.number)
+        return lowest if lowest < slot.number else None
+
     def find_frames(self, digest: bytes) -> ValueCertificate | None:
         """Return the newest certificate of a common frame whose value has `digest`, or None."""
         certificate = self.read_intact(self._frames_keys.get(digest, b""))
@@ -259,8 +266,10 @@ class Archive(Mapping[bytes, Certificate]):
             self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))
         elif certificate.verdict.kind == "frames":
             self._frames_keys[certificate.verdict.digest] = key
-        elif certificate.verdict.kind == "transaction":
+        elif ruling := get_ruling(certificate.verdict):
             self._transaction_keys.add(key)
+            if ruling.verdict == "commit" and self.find_lower_commit(certificate.slot) is None:
+                self._lowest_commits[certificate.resource] = certificate.slot.number
 
     def _index_row(self, key: bytes, data: bytes) -> None:
         """Add a stored certificate to the in-memory index, or mark its `key` as damaged.

@@ -1,7 +1,8 @@
 """The command `track` of the control socket: evidence comes in, and ticks go out."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+import json
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -22,11 +23,12 @@ async def serve_stream(
     parse: LineParser,
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
+    warnings: Sequence[str] = (),
 ) -> None:
     """Serve a stream until its caller hangs up, which may raise `ConnectionError`.
 
-    `first` has the command's arguments, which may hold evidence. Raises `InvalidInput` for a bad
-    line, and `LinkError` if the node stops.
+    `first` has the command's arguments, which may hold evidence. The first reply has the
+    `warnings` about them. Raises `InvalidInput` for a bad line, and `LinkError` if the node stops.
     """
     lines = plugs.TrailLines()
     if "evidence" in first:
@@ -52,7 +54,7 @@ async def serve_stream(
     stream.patience = 0  # after a change of members, the caller connects again
     reading = asyncio.create_task(read_evidence())
     try:
-        write(b"{}\n")
+        write(json.dumps({"warnings": warnings} if warnings else {}).encode() + b"\n")
         async for tick in stream:
             write(encode_estimate(tick.generation, tick.estimate))
             tick.call_at_end(partial(report_end, tick))

@@ -7,7 +7,7 @@ from tmesh.simulation.studies.cells import open_cell
 from tmesh.simulation.swarm import Question, run
 from tmesh.simulation.swarm.limits import check_message_limits
 from tmesh.simulation.swarm.protocols import CampaignModel
-from tmesh.simulation.swarm.sections import QUESTION_METRICS
+from tmesh.simulation.swarm.sections import list_metrics
 
 
 def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
@@ -29,5 +29,5 @@ def name_columns(question: Question | None) -> list[str]:
 
     Each follow-up adds the prefix `then.`, as in `error`, `then.error` and `then.then.error`.
     """
-    depths = range(len(question.chain) if question else 0)
-    return ["then." * depth + metric for depth in depths for metric in QUESTION_METRICS]
+    chain = enumerate(question.chain if question else ())
+    return ["then." * depth + metric for depth, each in chain for metric in list_metrics(each)]

@@ -2,6 +2,7 @@
 
 import itertools
 import math
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -107,7 +108,8 @@ class Study(Settings):
         """
         if any(varied.payments is not None for _, varied in self.combinations()):
             return list(PAYMENT_METRICS)
-        return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
+        columns = (name_columns(varied.question) for _, varied in self.combinations())
+        return list(dict.fromkeys(itertools.chain.from_iterable(columns)))
 
     def list_inputs(self) -> list[Path]:
         """List all input files of the campaign: the scenario file, data files and plug-ins."""
@@ -265,7 +267,8 @@ class Runs:
         """
         shown = [key for key in self._question_columns if key.split(".")[-1] in _SHOWN_METRICS]
         keys, form = (shown, ".2f") if shown else (["rounds"], ".0f")
-        titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds"]
+        verdict_keys = [key for key in self._question_columns if key.split(".")[-1] == "verdict"]
+        titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds", *verdict_keys]
         yield f"| values | {' | '.join(titles)} |"
         yield "|---|" + "--:|" * len(titles)
         for chosen, scenario, cell in self._cells:
@@ -279,6 +282,7 @@ class Runs:
                 *(_format_median(_collect_figures(runs, key), form) for key in keys),
                 _format_median(_collect_figures(runs, "bytes", 1e-3 / scenario.agents), ",.0f"),
                 _format_median(_collect_figures(runs, "seconds"), ".2f"),
+                *(_count_verdicts(runs, key) for key in verdict_keys),
             ]
             yield f"| {escape_controls(_name_values(chosen))} | {' | '.join(figures)} |"
 
@@ -293,6 +297,11 @@ def _fit_one_column(values: Sequence[Any]) -> bool:
 
 def _collect_figures(runs: Sequence[Mapping[str, Any]], key: str, scale: float = 1) -> list[float]:
     return [scale * run[key] for run in runs if run.get(key) is not None]
+
+
+def _count_verdicts(runs: Sequence[Mapping[str, Any]], key: str) -> str:
+    counts = Counter(run[key] for run in runs if run.get(key))
+    return ", ".join(f"{count:,} {verdict}" for verdict, count in sorted(counts.items())) or "–"
 
 
 def _format_mean(values: Sequence[float]) -> str:

@@ -196,6 +196,7 @@ class Answer:
                 }
                 for estimate in self.provisional
             ],
+            **({"cause": str(fused.cause)} if fused and fused.cause else {}),
             **({"stages": fused.stages.to_dict()} if fused and fused.stages else {}),
         }
 

@@ -104,7 +104,7 @@ class Scenario(Settings, ReleasedMembers):
     to the natural logarithm of each probability."""
     evidence: str | None = None
     """File with the probabilities that the agents give to the outcomes: a table with one row for
-    each agent, or an NPZ with an array `evidence`."""
+    each agent, or an NPZ with an array `evidence`. A transaction needs just a column `belief`."""
     byzantine: Annotated[dict[str, Count | Agents], Field(strict=False)] = Field(default={})
     """Kinds of Byzantine agents, each with a count or a list of agent numbers, such as
     `{ turn = 3 }`. A kind is the name of a colluder (docs/swarm.md), or `module:Class` with a
@@ -430,6 +430,10 @@ class Scenario(Settings, ReleasedMembers):
             if edge_list.delivery and not isinstance(self.channel, RadioChannel):
                 notes.append(f"{self.edges}: only a shared radio applies the links' qualities")
         if self.evidence is not None:
-            beliefs = tables.load_beliefs(Path(self.evidence), self.agents, self.outcomes)
+            path = Path(self.evidence)
+            if any(question.kind == "transaction" for question in self.questions):
+                beliefs = tables.load_commit_beliefs(path, self.agents)
+            else:
+                beliefs = tables.load_beliefs(path, self.agents, self.outcomes)
             notes += [f"{self.evidence}: {note}" for note in beliefs.notes]
         return notes

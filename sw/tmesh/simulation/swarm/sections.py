@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from tmesh.core.devices import Device
+from tmesh.fusion.value import get_ruling
 from tmesh.simulation.adversaries.colluders import find_colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.question import Question
@@ -26,8 +27,21 @@ QUESTION_METRICS = {
     "placed": "share of the honest agents with a pose, or with a glued frame in part 0",
 }
 
+#: The further columns of a transaction.
+TRANSACTION_METRICS = {
+    "verdict": "commit, abort or undecided; empty without a certificate",
+    "cause": "why the verdict is undecided",
+    "committed": "the transaction has committed",
+}
+
 #: The kinds whose generated evidence comes from `Scenario.beliefs`.
 _BELIEF_KINDS = ("choice", "transaction")
+
+
+def list_metrics(question: Question) -> list[str]:
+    """Name the columns that one question adds to the results of a campaign."""
+    further = TRANSACTION_METRICS if question.kind == "transaction" else ()
+    return [*QUESTION_METRICS, *further]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -85,7 +99,11 @@ class SimulatedSections:
         }
         for depth, answer in enumerate(result.answers):
             record = answer.to_dict() | {"pruned": answer.fused and len(answer.fused.pruned)}
-            figures |= {"then." * depth + metric: record[metric] for metric in QUESTION_METRICS}
+            ruling = get_ruling(answer.certificate.verdict) if answer.certificate else None
+            record["verdict"] = ruling and ruling.verdict
+            record["committed"] = record["verdict"] == "commit"
+            for metric in list_metrics(answer.question):
+                figures["then." * depth + metric] = record.get(metric)
         return figures
 
     def get_round_model(self) -> NoReturn:

@@ -21,6 +21,7 @@ from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.network import Mesh
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
+from tmesh.simulation.swarm.tables import load_commit_beliefs
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -49,6 +50,15 @@ class Scene:
         """Return each agent's probabilities of the scenario's outcomes, (agents, outcomes)."""
         byzantine = np.isin(np.arange(self.scenario.agents), list(self.colluders))
         return self.scenario.beliefs(rng, byzantine, np.ones_like(byzantine))
+
+    def draw_commit_beliefs(self, rng: np.random.Generator) -> FloatArray:
+        """Return each agent's belief that a transaction should commit, (agents,)."""
+        scenario = self.scenario
+        if scenario.evidence is None:
+            return self.draw_beliefs(rng)[:, 0]
+        stated = load_commit_beliefs(Path(scenario.evidence), scenario.agents)
+        scenario.check_ids({scenario.evidence: stated.names})
+        return stated.probabilities[:, 0]
 
 
 class Trial(abc.ABC):
@@ -197,7 +207,7 @@ class TransactionTrial(Trial):
         return np.full(len(self._scene.honest), float(value.result.verdict != self.truth))
 
     def _generate(self) -> list[Any]:
-        beliefs = self._scene.draw_beliefs(self._rng)[:, 0]
+        beliefs = self._scene.draw_commit_beliefs(self._rng)
         lead = np.sign(beliefs[self._scene.honest] - 0.5).sum()
         self.truth = {1: "commit", 0: "undecided", -1: "abort"}[np.sign(lead)]
         return [Transaction("land at pad 3", belief) for belief in beliefs.tolist()]

@@ -5,7 +5,8 @@ import pytest
 
 from tmesh.node.network.link_meter import LinkMeter
 
-#: The arrival times of two neighbours' probes, and the bitmask of the good ones after 100 s.
+#: The arrival times of two neighbours' probes, and the bitmask of the good ones after 100 s. The
+#: test gives each neighbour a twin, since no single link sets the standard.
 CASES = {
     "one weak link": (range(100), range(0, 100, 2), 0b01),
     "only mediocre links": (range(0, 100, 3), range(1, 100, 3), 0b11),
@@ -22,7 +23,16 @@ CASES = {
 def test_a_good_link_delivers_nearly_as_many_probes_as_the_best(case):
     *arrivals, good = CASES[case]
     meter = LinkMeter()
-    for neighbour, times in enumerate(arrivals):
+    for neighbour, times in enumerate(2 * arrivals):
         for time in times:
             meter.note_probe(neighbour, time)
-    assert meter.select_good(0b11, 100) == good
+    assert meter.select_good(0b1111, 100) == good | good << 2
+
+
+@pytest.mark.parametrize("arrivals", [np.linspace(0, 100, 500), range(100), [99.5]])
+def test_no_neighbour_makes_the_other_links_look_weak(arrivals):
+    meter = LinkMeter()
+    for neighbour, times in enumerate([arrivals, range(0, 100, 2), range(1, 100, 2)]):
+        for time in times:
+            meter.note_probe(neighbour, time)
+    assert meter.select_good(0b111, 100) == 0b111

@@ -1,0 +1,107 @@
+"""Reads a scenario's `evidence` table for a transaction, whose titles tell commit from abort."""
+
+import dataclasses
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from tmesh.formats.evidence.beliefs import (
+    BeliefTable,
+    choose_outcome_columns,
+    find_agent_column,
+    list_numbers,
+    read_agent_rows,
+    split_belief_table,
+)
+from tmesh.formats.evidence.choices import read_probabilities
+from tmesh.formats.evidence.layouts import AGENT_KEYS
+from tmesh.formats.messages import quote_cell
+from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.optional_header import is_counting
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
+from tmesh.support.errors import InvalidInput
+
+_COMMIT_WORD = re.compile(r"p?commit.*|accept.*|approv.*|yes|true|beliefs?")
+_ABORT_WORD = re.compile(r"p?abort.*|reject.*|rollback|veto|against|false|no[nt]?|don'?t")
+_KNOWN_KEYS = "belief", "commit", "abort"
+
+_NAME_THE_COLUMNS = "title one column 'belief', or two 'commit' and 'abort'"
+_FILL_THE_PAIR = "give the commit and the abort a probability, or keep one column 'belief'"
+
+
+def parse_commit_beliefs(path: Path, text: str, agents: int) -> BeliefTable:
+    """Parse each agent's probabilities of a commit and of an abort, in that order.
+
+    One of the two columns suffices. Of two columns with unknown titles, the first is the commit.
+    Raises `InvalidInput`, with the line, the cause and the fix.
+    """
+    table, _ = split_belief_table(path, text, agents, 2, _KNOWN_KEYS)
+    pair = _find_pair(table)
+    agent = find_agent_column(table, 2 if pair else 1)
+    free = table.drop_columns(filter(None, [agent]))
+    columns = pair or _choose_columns(free)
+    columns = sorted(columns, key=_read_side, reverse=True)
+    if len(columns) == 2 and _read_side(columns[0]) == _read_side(columns[1]) < 0:
+        raise table.blame_header(f"{list_titles(columns)} both mean an abort", _NAME_THE_COLUMNS)
+
+    free.note_unused(columns)
+    if columns[0].key not in _KNOWN_KEYS:
+        outcome = "an abort" if _read_side(columns[0]) < 0 else "a commit"
+        table.add_note(f"column {list_titles(columns[:1])} is read as the belief in {outcome}")
+    return read_agent_rows(table, agent, agents, lambda row: _read_row(table, row, columns))
+
+
+def _read_side(column: Column) -> int:
+    """Return 1 if a title means a commit, −1 if it means an abort, and 0 if it is unknown."""
+    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z']+|[A-Z]+(?![a-z])", column.title)]
+    negations = sum(bool(_ABORT_WORD.fullmatch(word)) for word in words)
+    if negations:
+        return -1 if negations % 2 else 1
+    return int(any(map(_COMMIT_WORD.fullmatch, words)))
+
+
+def _find_pair(table: Table) -> Sequence[Column]:
+    """Return the two columns that a choice between two outcomes would read, or none."""
+    trial = dataclasses.replace(table, notes=[])
+    try:
+        agent = find_agent_column(trial, 2)
+        pair = choose_outcome_columns(trial.drop_columns(filter(None, [agent])), 2)
+        for row in table.rows:
+            read_probabilities(trial, row, pair, _FILL_THE_PAIR)
+    except InvalidInput:
+        return ()
+    has_ids = any(column.key in AGENT_KEYS for column in pair)
+    return () if has_ids else pair
+
+
+def _choose_columns(table: Table) -> Sequence[Column]:
+    """Choose the column of one side or those of both, by their titles if there are others."""
+    columns = [
+        column
+        for column in table.columns
+        if list_numbers(table, column) and not _numbers_the_rows(table, column)
+    ]
+    columns = [column for column in columns if _read_side(column)] or columns
+    sides = sorted(map(_read_side, columns))
+    if len(columns) != 1 and sides not in ([-1, 1], [0, 0]):
+        cause = f"it is unclear which of {list_titles(columns or table.columns)} has the beliefs"
+        raise table.blame_header(cause, _NAME_THE_COLUMNS)
+    return columns
+
+
+def _numbers_the_rows(table: Table, column: Column) -> bool:
+    return len(table.rows) > 2 and is_counting([row.cells[column.position] for row in table.rows])
+
+
+def _read_row(table: Table, row: Row, columns: Sequence[Column]) -> list[float]:
+    """Return the weights of a commit and of an abort."""
+    if len(columns) == 2:
+        return read_probabilities(table, row, columns, _FILL_THE_PAIR)
+    [column] = columns
+    cell = row.cells[column.position]
+    is_in_percent = re.search(r"%|percent", f"{column.title.lower()} {column.unit}")
+    share = parse_share(f"{cell.removesuffix('%')}%" if is_in_percent else cell)
+    if share is None or not 0 <= share <= 1:
+        cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is no probability"
+        raise table.blame_row(row, cause, "write a number from 0 to 1, or a percentage with %")
+    return [1 - share, share] if _read_side(column) < 0 else [share, 1 - share]

@@ -1,0 +1,61 @@
+"""A transaction's table of beliefs is read by its titles."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import tmesh
+from tmesh.formats.evidence.commit_beliefs import parse_commit_beliefs
+
+BELIEFS = [0.9, 0.25, 1]
+
+FORMS = [
+    "agent,belief\n0,0.9\n1,0.25\n2,1\n",
+    "Robot;Belief;Remark\nc;1;far\na;0,9;\nb;0,25;\n",
+    "belief\n0.9\n0.25\n1\n",
+    "belief\n0,9\n0,25\n1\n",
+    '"Belief"\n"0,9"\n"0,25"\n"1"\n',
+    "0.9\n0.25\n1\n",
+    ",belief\n0,0.9\n1,0.25\n2,1\n",
+    "No.,Belief (%)\n1,90\n2,25\n3,100\n",
+    "Vote of day 2,\n,\nagent,p\na,90%\nb,25%\nc,100%\n,\n",
+    "agent,battery,belief\n0,0.5,0.9\n1,0.7,0.25\n2,0.1,1\n",
+    "agent,P(abort)\n0,0.1\n1,0.75\n2,0\n",
+    "agent,abort,commit\n0,0.1,0.9\n1,0.75,0.25\n2,0,1\n",
+    "No;Yes\n10;90\n75;25\n0;100\n",
+    "notCommit,commit\n0.1,0.9\n0.75,0.25\n0,1\n",
+    "other,p_commit\n0.1,0.9\n0.75,0.25\n0,1\n",
+    "battery,abort,commit\n0.5,0.1,0.9\n0.5,0.75,0.25\n0.5,0,1\n",
+    "land,wait\n0.9,0.1\n0.25,0.75\n1,0\n",
+    "0.9,0.1\n0.25,0.75\n1,0\n",
+]
+
+REFUSALS = {
+    "line 3: '25' in column 'belief' is no probability": "agent,belief\n0,0.9\n1,25\n2,1\n",
+    "line 2: .* sum to 1.8": "abort,commit\n0.9,0.9\n0,1\n0,1\n",
+    "line 1: it is unclear which": "belief 1,belief 2\n0.9,0.9\n0,1\n0,1\n",
+    "line 1: .* both mean an abort": "abort,reject\n0.1,0.9\n0,1\n0,1\n",
+    "line 3: the file has rows for 2 agents": "agent,belief\n0,0.9\n1,0.2\n",
+}
+
+
+@pytest.mark.parametrize("text", FORMS)
+def test_every_form_gives_the_same_beliefs(text):
+    table = parse_commit_beliefs(Path("beliefs.csv"), text, agents=3)
+    np.testing.assert_allclose(table.probabilities[:, 0], BELIEFS)
+
+
+@pytest.mark.parametrize("message", REFUSALS)
+def test_a_bad_table_is_refused_with_its_line(message):
+    with pytest.raises(tmesh.InvalidInput, match=message):
+        parse_commit_beliefs(Path("beliefs.csv"), REFUSALS[message], agents=3)
+
+
+def test_a_scenario_aborts_what_its_table_rejects(tmp_path):
+    path = tmp_path / "beliefs.csv"
+    path.write_text("abort,commit\n" + "0.9,0.1\n" * 4, "utf-8")
+    scenario = tmesh.Scenario(
+        agents=4, device="model", evidence=str(path), question={"kind": "transaction"}
+    )
+    assert tmesh.run(scenario).answers[0].value.verdict == "abort"
