@@ -5,6 +5,10 @@ constrain_design
 describe_wires
 choose_layers
 pad_cells
+if {$diode ne ""} {
+  # `repair_antennas` has no such option, but keeps the legaliser that ran last.
+  detailed_placement -use_diamond_legalizer
+}
 
 estimate_placed_wires
 global_route -congestion_iterations 30 -allow_congestion -verbose

@@ -7,12 +7,13 @@ pad_cells
 
 estimate_placed_wires
 show_slacks "before the repair"
-# The margin covers the error of estimated wires. The default sequence first removes buffers, and
-# then gives up on chains of weak ones.
-repair_timing -setup -setup_margin [expr {$period * 0.03}] -sequence sizeup,buffer \
-  -skip_last_gasp -verbose
+# The margin covers the error of estimated wires. The repair is greedy, so a second order of its
+# moves gets past paths on which the first stalls. The default order would first remove buffers,
+# and then give up on chains of weak ones.
+foreach moves {sizeup,buffer buffer,split,sizeup} {
+  repair_timing -setup -setup_margin [expr {$period * 0.06}] -sequence $moves -skip_last_gasp
+  show_slacks "after $moves"
+}
 # The default legaliser would move thousands of cells for a few new ones.
 detailed_placement -use_diamond_legalizer
-estimate_placed_wires
-show_slacks "after it"
 write_db $output
