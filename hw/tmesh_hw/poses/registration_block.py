@@ -14,8 +14,9 @@ from tmesh_hw.geometry import Align
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.ip.data_sheet import fill_sheet
 
-#: Below this gap between the two greatest eigenvalues, in LSB, the rotation may err by a degree.
-LEAST_GAP = math.ceil(ALIGN_ROTATION / math.radians(1))
+#: A result is uncertain below this gap between the two greatest eigenvalues, in LSB. It is a part
+#: of the released circuit, and so does not follow the bounds.
+LEAST_GAP = 1236
 
 
 class RegistrationBlock(wiring.Component):
@@ -60,6 +61,7 @@ class RegistrationBlock(wiring.Component):
             four=4 * self._one,
             most_missed=self._most_missed,
             least_gap=LEAST_GAP,
+            unflagged_error=f"{math.degrees(ALIGN_ROTATION / LEAST_GAP):.2f}",
             rotation_error=f"{ALIGN_ROTATION:.2f}",
             value_error=f"{ALIGN_VALUE:.2f}",
             spreads="\n".join(f"| {s} | {gap:.0f} | {error:.2f} |" for s, gap, error in errors),
