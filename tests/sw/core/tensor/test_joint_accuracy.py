@@ -40,6 +40,14 @@ def test_a_slow_pulse_inverts_its_spin_or_warns(device, caplog, qubits, is_swall
     assert ("swallows weak gates" in caplog.text) == is_swallowed
 
 
+def test_a_weak_rotation_inside_strong_gates_warns(device, caplog):
+    gate = np.kron(expm(-2e-4j * X), np.diag([1, -1]))
+    y = device.apply_gates([(gate, (0, 1))] * 400, polarise_spin(6, 1))
+    product = np.kron(expm(-0.08j * X), np.eye(32))
+    assert 0.01 < measure_distance(y, product @ polarise_spin(6, 1) @ product.conj().T) < 0.05
+    assert "a result errs" in caplog.text
+
+
 def test_a_loop_of_swallowed_gates_warns_once(device, caplog):
     x = polarise_spin(6, 0.02)
     for _ in range(3):
@@ -99,6 +107,8 @@ def test_subsystems_that_are_no_qubits_are_refused(device):
             device.partial_trace(operand, 1)
         with pytest.raises(ValueError, match="x has subsystems"):
             device.apply_gates([(X, (1,))], operand)
+    with pytest.raises(ValueError, match=r"gates\[0\] has subsystems"):
+        device.apply_gates([(qutip.to_super(qutip.sigmax()), (0, 1))], numbers)
     for dims in [8], [2, 2, 2]:
         reduced = device.partial_trace(qutip.Qobj(numbers, dims=[dims, dims]), 1)
         np.testing.assert_array_equal(reduced, np.diag([0, 1]))

@@ -21,11 +21,10 @@ from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK, mark_weak
 #: A result gets a warning beyond this trace distance from the exact one.
 MAX_DISTANCE = 0.01
 
-#: A circuit is checked if it has over so many weak gates, or gates of any kind. One rounding moves
-#: six qubits by a trace distance of about 0.0006. Those of weak gates add up, and those of other
-#: gates grow with the root of their number.
+#: A circuit is checked if it has more weak gates than the first number, or more gates of any kind
+#: than the second. A strong gate can hide a weak rotation, as in a spin echo.
 FEW_WEAK_GATES = 15
-FEW_GATES = 2048
+FEW_GATES = 256
 
 #: A smaller change of a state is the noise of float64.
 _NO_CHANGE = 1e-9

@@ -25,7 +25,8 @@ class CircuitPlan(NamedTuple):
 
 
 def plan_circuit(gates: Gates, qubits: int) -> CircuitPlan:
-    """Plan one or more `gates` on a state of so many `qubits`."""
+    """Plan one or more `gates` on a joint state."""
+    # The planner looks one gate ahead, so the last pair stands twice.
     pairs = np.fromiter(itertools.chain(*gates.pairs, gates.pairs[-1]), np.int64)
     operators = gates.operators.copy()
     axes = qubits - 2 - np.arange(qubits)
