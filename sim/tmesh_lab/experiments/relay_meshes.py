@@ -72,11 +72,14 @@ def measure_meshes(seeds: Sequence[int], device: Device) -> Iterator[Row]:
 def complete_rows(mesh_rows: Sequence[Row], perfect_rows: Sequence[Row]) -> list[Row]:
     """Give `mesh_rows` all keys of the rows on perfect links, since one JSON file lists both.
 
-    The limits and the time for computing are those of the same agents on perfect links.
+    The limits and the time for computing are those of the same agents on perfect links, so the
+    time with computing is marked as an estimate.
     """
     perfect = next(row for row in perfect_rows if row["agents"] == AGENTS)
     computing = float(perfect[_WITH_COMPUTING]) - float(perfect["last agent, s"])
     return [
-        perfect | row | {_WITH_COMPUTING: float(row["last agent, s"]) + computing}
+        perfect
+        | row
+        | {_WITH_COMPUTING: float(row["last agent, s"]) + computing, "estimated": _WITH_COMPUTING}
         for row in mesh_rows
     ]

@@ -286,8 +286,8 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
         print(f"note: {escape_controls(note)}", file=sys.stderr)
 
 
-def explain_no_commit(certificate: Certificate) -> str:
-    """Say what a certificate holds in place of the commit that the caller demands."""
+def explain_no_commit(certificate: Certificate, wanted: str) -> str:
+    """Say what a certificate holds in place of the commit of the transaction `wanted`."""
     fields = describe_result(certificate)
     if fields["kind"] != "transaction":
         return f"its value is of the kind {fields['kind'] or 'none'}, and no transaction"
@@ -296,7 +296,9 @@ def explain_no_commit(certificate: Certificate) -> str:
         return f"{name} was aborted"
     if fields["value"]["verdict"] == "undecided":
         return f"{name} is undecided because of {fields['cause']}"
-    return f"its transaction is {name}" if fields["backed"] else "its value is not backed"
+    if not fields["backed"]:
+        return "its value is not backed"
+    return f"its transaction is {name}, and not {quote_text(wanted)}"
 
 
 def explain_delay(folder: Path, resource: str = "") -> str:

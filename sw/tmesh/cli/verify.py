@@ -34,7 +34,7 @@ def verify(
         ),
     ] = False,
     commits: Annotated[
-        str | None,
+        list[str] | None,
         typer.Option(
             metavar="NAME", help="Fail unless it is the backed commit of the transaction NAME."
         ),
@@ -56,9 +56,9 @@ def verify(
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
-    if commits is not None and keys is not None:
+    if commits and keys is not None:
         raise InvalidInput("--commits: it needs the swarm file, and not --keys")
-    if commits is not None and (holds_receipt(certificate) or holds_ticks(certificate)):
+    if commits and (holds_receipt(certificate) or holds_ticks(certificate)):
         raise InvalidCertificate(
             f"{certificate}: it is a receipt or a recording, not a transaction"
         )
@@ -69,7 +69,7 @@ def verify(
         verify_ticks(certificate, swarm, as_json, backed)
         return
     if keys is not None or (may_be_old(certificate) and older.is_of_first_release(certificate)):
-        if commits is not None:
+        if commits:
             raise InvalidCertificate(f"{certificate}: a file of this age holds no transaction")
         if backed:
             raise InvalidInput("--backed: a file of this kind does not count its witnesses")
@@ -86,8 +86,10 @@ def verify(
         ) from None
     if backed and not getattr(result, "backed", False):  # a certificate of rounds lacks the flag
         raise InvalidCertificate(f"{certificate}: it is genuine, but its value is not backed")
-    if commits is not None and not result.commits(commits):
-        raise InvalidCertificate(f"{certificate}: it is genuine, but {explain_no_commit(result)}")
+    for name in commits or ():
+        if not result.commits(name):
+            reason = explain_no_commit(result, name)
+            raise InvalidCertificate(f"{certificate}: it is genuine, but {reason}")
     result = warn_of_renumbering(result, members)
     print_result(result, as_json, named=True)
     if not as_json:

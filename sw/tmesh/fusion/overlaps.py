@@ -88,6 +88,7 @@ def glue_overlaps(
         )
     core.expect_mesh(len(sections))
     entries = _list_entries(sections)
+    # No overlap is firm if all agents may lie.
     overlap_faults = faults if rules.has_firm_overlaps else [agents] * len(faults)
     nerve = _solve_nerve(entries, overlap_faults, tolerance, resilience, core, rules)
 

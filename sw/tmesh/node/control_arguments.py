@@ -39,8 +39,9 @@ _KINDS_BY_OPTION = {
     "one_sided": ("frames",),
 }
 
-#: The keys that mean something to any command. All others are a client's extra data.
+#: The keys that a client could take for an argument. All others are its extra data.
 _ALL_ARGUMENTS = {key for keys in ARGUMENTS.values() for key in keys[0] + keys[1]}
+_ALL_ARGUMENTS |= {"release", "num", "slot"}
 
 
 def parse_line(line: bytes) -> Any:
@@ -75,14 +76,15 @@ def _check_keys(
 ) -> None:
     given = fields if isinstance(fields, dict) else {}
     known = *required, *optional, "number"  # in `believe`, it is no misspelt `numbers`
-    unknown_keys = [key.casefold() for key in given if key not in known]
+    unknown_keys = {key.casefold(): key for key in given if key not in known}
     for key in required + optional:
         if key in required and key not in given:
             raise InvalidInput(f"{name}: `{key}` is missing")
         if key in given or not unknown_keys:
             continue
         if near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68):
-            raise InvalidInput(f"{name}: {near[0]!r} is no argument; did you mean `{key}`?")
+            typed = unknown_keys[near[0]]
+            raise InvalidInput(f"{name}: {typed!r} is no argument; did you mean `{key}`?")
 
 
 def _choose_command(command: dict[str, Any]) -> str:
@@ -111,6 +113,11 @@ def warn_of_unused(command: dict[str, Any]) -> list[str]:
         f"`{other}` did not run, since a line carries one command"
         for other in command
         if other in ARGUMENTS and other != name
+    ]
+    warnings += [
+        f"`{key}` has no effect outside the braces of `{name}`"
+        for key in command
+        if key in _ALL_ARGUMENTS
     ]
     fields = command[name]
     if name != _LEDGER and isinstance(fields, dict):

@@ -45,7 +45,9 @@ def format_ruling(name: str, verdict: str) -> str:
 
 
 def _quote_if_misleading(text: str, *reserved: re.Pattern[str]) -> str:
-    plain = unicodedata.normalize("NFKC", text)  # wide and styled letters become ordinary ones
+    # Wide and styled letters become ordinary ones, and characters without a width go.
+    letters = unicodedata.normalize("NFKC", text)
+    plain = "".join(each for each in letters if unicodedata.category(each) not in ("Mn", "Cf"))
     has_syntax = any(pattern.search(plain) for pattern in (_LINE_SYNTAX, *reserved))
     if has_syntax or _starts_like_verdict(plain):
         return quote_text(text, '"')

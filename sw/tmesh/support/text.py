@@ -12,7 +12,15 @@ _UPPER_CONTROLS = r"\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff
 _CONTROLS = re.compile(rf"[\x00-\x1f{_UPPER_CONTROLS}]")
 
 #: Letters and marks that count as printable, but show nothing.
-_BLANKS = re.compile(r"[\u034f\u115f\u1160\u2800\u3164\uffa0\ufe00-\ufe0f\U000e0100-\U000e01ef]")
+_BLANKS = re.compile(
+    r"[\u034f\u115f\u1160\u17b4\u17b5\u180b-\u180f\u2800\u3164\uffa0"
+    r"\ufe00-\ufe0f\U000e0100-\U000e01ef]"
+)
+
+#: The invisible characters that shape their neighbours: joiners, variation selectors and tags.
+_JOINERS = re.compile(r"[\u180b-\u180f\u200c\u200d\ufe00-\ufe0f\U000e0020-\U000e01ef]")
+
+_WIDE_SPACE = "\u3000"
 
 #: The scripts before this character, such as Latin, Greek and Cyrillic, need no invisible ones.
 _FIRST_JOINING = "\u0590"
@@ -36,7 +44,7 @@ def escape_invisibles(text: str) -> str:
     for character in escape_controls(text):
         if character.isprintable() and not _BLANKS.match(character):
             may_join = character >= _FIRST_JOINING
-        elif not may_join:
+        elif not (may_join and (_JOINERS.match(character) or character == _WIDE_SPACE)):
             character = ascii(character)[1:-1]
         shown.append(character)
     return "".join(shown)

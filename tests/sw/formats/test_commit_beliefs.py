@@ -27,11 +27,19 @@ FORMS = [
     "notCommit,commit\n0.1,0.9\n0.75,0.25\n0,1\n",
     "other,p_commit\n0.1,0.9\n0.75,0.25\n0,1\n",
     "battery,abort,commit\n0.5,0.1,0.9\n0.5,0.75,0.25\n0.5,0,1\n",
+    "agent,belief (0=abort 1=commit)\n0,0.9\n1,0.25\n2,1\n",
+    "agent,commit (yes/no)\n0,0.9\n1,0.25\n2,1\n",
+    "agent,no objection\n0,0.9\n1,0.25\n2,1\n",
+    "agent,abort/reject\n0,0.1\n1,0.75\n2,0\n",
+    "no (abort),yes (commit)\n0.1,0.9\n0.75,0.25\n0,1\n",
+    "pay,belief_cancel\n0.9,0.1\n0.25,0.75\n1,0\n",
+    "agent,commit,abort,w1,w2\n0,90,10,0.2,0.8\n1,25,75,0.2,0.8\n2,100,0,0.2,0.8\n",
     "land,wait\n0.9,0.1\n0.25,0.75\n1,0\n",
     "0.9,0.1\n0.25,0.75\n1,0\n",
 ]
 
 REFUSALS = {
+    "line 2: 'FALSE' in column 'commit'": "agent,commit,weight\n0,FALSE,1\n1,TRUE,1\n2,TRUE,1\n",
     "line 3: '25' in column 'belief' is no probability": "agent,belief\n0,0.9\n1,25\n2,1\n",
     "line 2: .* sum to 1.8": "abort,commit\n0.9,0.9\n0,1\n0,1\n",
     "line 1: it is unclear which": "belief 1,belief 2\n0.9,0.9\n0,1\n0,1\n",

@@ -54,6 +54,7 @@ async def test_both_checks_accept_only_the_commit_of_their_name(tmp_path, capsys
                 assert certificate.commits(name) == (resource == "paid")
                 assert (main([*verify, "--commits", name]) == 0) == (resource == "paid")
                 assert bool(capsys.readouterr().out) == (resource == "paid")
+            assert main([*verify, "--commits", "another", "--commits", NAME]) != 0
         paid = await nodes[0].final("paid")
     assert len(lines) == len(cases)
 
@@ -127,6 +128,9 @@ async def test_the_socket_honours_an_argument_or_warns(tmp_path):
             "one_sided": {"answer": {**choice, "one_sided": True}},
             "numbers": {"forget": {"resource": "pad", "numbers": [1, 2]}},
             "time": {"track": {"resource": "pad", "hertz": 1, "time": 2}},
+            "max_age": {"believe": choice, "max_age": 3},
+            "release": {"forget": {"resource": "pad", "release": "0.10"}},
+            "num": {"final": {"resource": "pad", "num": 1}},
             "decide": {"decide": choice, "status": {}},
         }
         for key, command in ignored.items():
@@ -149,6 +153,16 @@ def test_ordinary_text_stays_bare(text):
 )
 def test_a_label_that_resembles_another_result_is_quoted(label):
     assert format_label(label).startswith('"')
+
+
+@pytest.mark.parametrize("blank", ["\u180b", "\u17b5", "\u200b", "\u0338"])
+def test_a_character_without_a_width_hides_no_verdict(blank):
+    assert format_label(f"commit{blank} pay").startswith('"')
+    assert format_slot(Slot(f"coin:{blank} commit pay")).startswith('"')
+
+
+def test_an_invisible_space_shows_after_any_script():
+    assert format_label("5€\u200b") == r"5€\u200b"
 
 
 def test_no_two_results_share_a_line():

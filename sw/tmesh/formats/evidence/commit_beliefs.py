@@ -21,8 +21,12 @@ from tmesh.formats.tables.optional_header import is_counting
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.support.errors import InvalidInput
 
-_COMMIT_WORD = re.compile(r"p?commit.*|accept.*|approv.*|yes|true|beliefs?")
-_ABORT_WORD = re.compile(r"p?abort.*|reject.*|rollback|veto|against|false|no[nt]?|don'?t")
+_COMMIT_WORD = re.compile(r"p?commit.*|accept.*|approv.*|yes|true")
+_ABORT_WORD = re.compile(r"p?abort.*|reject.*|cancel.*|object.*|rollback|veto|against|false")
+_NEGATION = re.compile(r"no[nt]?|don'?t")
+
+#: These words may stand beside a bare "no" without changing its meaning.
+_FILLER = re.compile(r"p|prob.*|percent.*|votes?|beliefs?|in|of")
 _KNOWN_KEYS = "belief", "commit", "abort"
 
 _NAME_THE_COLUMNS = "title one column 'belief', or two 'commit' and 'abort'"
@@ -53,11 +57,23 @@ def parse_commit_beliefs(path: Path, text: str, agents: int) -> BeliefTable:
 
 def _read_side(column: Column) -> int:
     """Return 1 if a title means a commit, −1 if it means an abort, and 0 if it is unknown."""
-    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z']+|[A-Z]+(?![a-z])", column.title)]
-    negations = sum(bool(_ABORT_WORD.fullmatch(word)) for word in words)
-    if negations:
-        return -1 if negations % 2 else 1
-    return int(any(map(_COMMIT_WORD.fullmatch, words)))
+    # A remark in brackets counts only if the rest tells nothing. A legend, "(0 = no)", never does.
+    phrases = re.split(r"[(\[]", column.title)
+    sides = (_read_phrase(phrase) for phrase in phrases if not re.search(r"\d\s*[=:]", phrase))
+    is_belief = re.fullmatch(r"beliefs?\d*", column.key)
+    return next(filter(None, sides), 1 if is_belief else 0)
+
+
+def _read_phrase(phrase: str) -> int:
+    """Return the side that a part of a title names, or 0 for none or both."""
+    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z']+|[A-Z]+(?![a-z])", phrase)]
+    words = [word for word in words if not _FILLER.fullmatch(word)]
+    if words == ["no"]:
+        return -1
+    if {"yes", "no"} <= set(words):
+        return 0
+    side = any(map(_COMMIT_WORD.fullmatch, words)) - any(map(_ABORT_WORD.fullmatch, words))
+    return -side if any(map(_NEGATION.fullmatch, words)) else side
 
 
 def _find_pair(table: Table) -> Sequence[Column]:
@@ -71,7 +87,12 @@ def _find_pair(table: Table) -> Sequence[Column]:
     except InvalidInput:
         return ()
     has_ids = any(column.key in AGENT_KEYS for column in pair)
-    return () if has_ids else pair
+    has_better_titles = not any(map(_read_side, pair)) and any(map(_has_known_title, table.columns))
+    return () if has_ids or has_better_titles else pair
+
+
+def _has_known_title(column: Column) -> bool:
+    return column.key in _KNOWN_KEYS
 
 
 def _choose_columns(table: Table) -> Sequence[Column]:
@@ -81,7 +102,9 @@ def _choose_columns(table: Table) -> Sequence[Column]:
         for column in table.columns
         if list_numbers(table, column) and not _numbers_the_rows(table, column)
     ]
-    columns = [column for column in columns if _read_side(column)] or columns
+    # A titled column without numbers gets an error, so that no other column stands in for it.
+    titled = list(filter(_has_known_title, table.columns))
+    columns = [column for column in columns if _read_side(column)] or titled or columns
     sides = sorted(map(_read_side, columns))
     if len(columns) != 1 and sides not in ([-1, 1], [0, 0]):
         cause = f"it is unclear which of {list_titles(columns or table.columns)} has the beliefs"

@@ -38,7 +38,8 @@ class LinkMeter:
         surplus probes, and so does a newcomer's first probe.
         """
         shares = {agent: self._measure_share(agent, now) for agent in bits(neighbours)}
-        threshold = GOOD_SHARE * min(heapq.nlargest(2, shares.values()), default=0)
+        heard = filter(None, shares.values())
+        threshold = GOOD_SHARE * min(heapq.nlargest(2, heard), default=0)
         return bitmap(agent for agent, share in shares.items() if share >= threshold)
 
     def _measure_share(self, neighbour: int, now: float) -> float:

@@ -29,6 +29,12 @@ def test_a_good_link_delivers_nearly_as_many_probes_as_the_best(case):
     assert meter.select_good(0b1111, 100) == good | good << 2
 
 
+def test_a_link_without_any_probe_is_weak_beside_one_that_is_heard():
+    meter = LinkMeter()
+    meter.note_probe(0, 99)
+    assert meter.select_good(0b111, 100) == 0b001
+
+
 @pytest.mark.parametrize("arrivals", [np.linspace(0, 100, 500), range(100), [99.5]])
 def test_no_neighbour_makes_the_other_links_look_weak(arrivals):
     meter = LinkMeter()
