@@ -2,10 +2,6 @@
 
 read_db $input
 choose_layers
-if {$diode ne ""} {
-  # `repair_antennas` keeps this legaliser, which leaves routed cells in their places.
-  detailed_placement -use_diamond_legalizer
-}
 
 proc route_in_detail {} {
   detailed_route -output_drc violations.txt -droute_end_iter 40 -verbose 1

@@ -4,15 +4,11 @@ read_db $input
 constrain_design
 describe_wires
 choose_layers
-pad_cells
-if {$diode ne ""} {
-  # `repair_antennas` has no such option, but keeps the legaliser that ran last.
-  detailed_placement -use_diamond_legalizer
-}
 
 estimate_placed_wires
 global_route -congestion_iterations 30 -allow_congestion -verbose
 if {$diode ne ""} {
+  # The cells get no padding here, or each diode would push hundreds of them aside.
   repair_antennas $diode -iterations 3 -ratio_margin 20 -allow_congestion
 }
 estimate_parasitics -global_routing -spef_file estimated.spef

@@ -2,7 +2,8 @@
 
 set time_unit ns
 set site CoreSite
-set utilisation 55
+# After placement, each register gets a tie cell, and many get a buffer for their hold time.
+set utilisation 45
 set core_margin 7.56
 set pin_layers {-hor_layers Metal3 -ver_layers Metal2}
 set signal_layers Metal2-Metal5
