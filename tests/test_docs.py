@@ -43,6 +43,7 @@ SPECIFIED = {
     ("arithmetic", "version"),
     ("engine", "configuration"),
     ("errors", "status"),
+    ("hyperedges", "qubits"),
     ("kinds", "kind"),
     *(("link", title) for title in ("header", "kind", "field")),
     ("units", "configuration"),

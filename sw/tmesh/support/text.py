@@ -54,8 +54,9 @@ def quote_text(text: str, mark: str = "'") -> str:
     """Put `text` between two quotation marks, and escape whatever could end it early."""
     if mark in text:
         mark = '"'
-    escaped = text.replace("\\", "\\\\").replace(mark, f"\\{mark}")
-    return f"{mark}{escape_invisibles(escaped)}{mark}"
+    if mark == '"':  # as in a shell, only double quotes need escapes
+        text = text.replace("\\", "\\\\").replace(mark, f"\\{mark}")
+    return f"{mark}{escape_invisibles(text)}{mark}"
 
 
 def format_json(value: object, indent: int | None = None) -> str:
