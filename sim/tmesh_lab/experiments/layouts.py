@@ -14,8 +14,13 @@ from tmesh_lab.experiments.workloads import time_call
 
 JOBS = (
     LayoutJob("complex-multiplier width=18", "sg13g2", mhz=350),
+    LayoutJob("tensor-partial-trace", "sg13g2", mhz=300),
+    LayoutJob("tensor-step interval=16", "sg13g2", mhz=280),
+    LayoutJob("tensor-jacobi lanes=1", "sg13g2", "global", mhz=150),
+    LayoutJob("tensor-step interval=16", "asap7", mhz=1800),
     LayoutJob("tensor-step", "asap7", "synthesis"),
     LayoutJob("tensor-step", "asap7", "global"),
+    LayoutJob("tensor-step lanes=2", "asap7", "global", mhz=1430),
 )
 
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.
@@ -31,8 +36,9 @@ def report_layouts() -> dict[str, Any]:
     reports = []
     for job in JOBS:
         report = lay_out(job, job.name_folder(), lambda line: print(line, file=sys.stderr))
-        if report.failures:
-            raise ToolError(f"{job.name_folder()}: {'; '.join(report.failures)}")
+        # A layout that only misses its clock works at a lower one. The table shows both.
+        if faults := [text for text in report.failures if not text.startswith("setup")]:
+            raise ToolError(f"{job.name_folder()}: {'; '.join(faults)}")
         reports.append(report)
     c_ns = time_step_in_c()
     _print_layouts(reports)
@@ -51,14 +57,16 @@ def time_step_in_c() -> float:
 
 
 def _print_layouts(reports: list[LayoutReport]) -> None:
-    print("| block | process and stage | MHz, typical | MHz, slow | cells, µm² | registers | pJ |")
-    print("|---|---|--:|--:|--:|--:|--:|")
+    clocks = "MHz, aim | MHz, typical | MHz, slow"
+    print(f"| block | process and stage | {clocks} | cells, µm² | registers | pJ |")
+    print("|---|---|--:|--:|--:|--:|--:|--:|")
     for report in reports:
         job = report.job
         energy = f"{1000 * report.operation_nj['total']:,.0f}" if report.operation_nj else "–"
         cells = (
             f"`{job.block}`",
             f"{job.technology.title}, {ENDS[job.until]}",
+            f"{1000 / job.period:,.0f}",
             *(f"{report.corners[corner].mhz:,.0f}" for corner in ("typical", "slow")),
             f"{report.cell_um2:,.0f}",
             f"{report.registers:,}",
