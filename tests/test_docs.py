@@ -186,7 +186,7 @@ def test_the_energies_of_software_are_its_measured_times_at_3_watts() -> None:
     times = {row.split(" | ")[0]: row.replace(",", "").split(" | ") for row in rows}
     works = times["| a step on separate pairs"], times["| `eigvalsh`"]
     wanted = [f"{3 * float(work[column]):,.0f}" for work in works for column in (3, 5, 6)]
-    (line,) = re.findall(r"^At an assumed 3 W a core(.*)", TEXTS["docs/asic.md"], re.M)
+    (line,) = re.findall(r"^At an assumed 3 W a core(.*)", TEXTS["docs/asic-engine.md"], re.M)
     assert re.findall(r"\d+(?:,\d+)?", line) == wanted
 
 
