@@ -143,7 +143,7 @@ def test_the_sheets_latency_holds_for_a_sender_without_pauses(n, beat):
         while latency <= promised and not context.get(top.streams["o"]["valid"]):
             latency += 1
             await tick()
-        assert promised - beat // 32 < latency <= promised
+        assert promised - beat // 32 <= latency <= promised
 
     simulator = Simulator(top)
     simulator.add_testbench(bench)
