@@ -52,7 +52,7 @@ def commands() -> Iterator[str]:
     yield "# Commands\n"
     yield "`tmesh COMMAND --help` prints the text of this page, and also the options of `measure`"
     yield "and `check`. `tmesh --version` prints the installed version. Defaults stand in"
-    yield "parentheses, and [another page](../errors.md) lists the exit statuses."
+    yield "parentheses, and [another page](errors.md) lists the exit statuses."
     found = list[tuple[str, Any]]()
     root: Any = get_command(app)
     for name in root.list_commands(None):
@@ -109,7 +109,7 @@ def node() -> Iterator[str]:
 def campaign() -> Iterator[str]:
     """The keys of a campaign file."""
     yield "# Campaign files\n"
-    yield "A campaign file is a TOML file for [`tmesh campaign`](../campaigns.md).\n"
+    yield "A campaign file is a TOML file for [`tmesh campaign`](../protocol/campaigns.md).\n"
     yield from _fields(Study)
     yield "\n## Results\n"
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
@@ -120,9 +120,9 @@ def campaign() -> Iterator[str]:
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
     yield "\nA [transaction](../transactions.md) also adds these:\n"
     yield from (f"- `{name}`: {text}." for name, text in TRANSACTION_METRICS.items())
-    yield "\nWith [`[payments]`](../ledger-simulation.md), `decided` means that the ledgers are at"
-    yield "rest, `followed` that no occupied pad was leased, and `split` that honest agents merge"
-    yield "to different digests. The columns of a question give way to these:\n"
+    yield "\nWith [`[payments]`](../measurements/ledger.md), `decided` means that the ledgers are"
+    yield "at rest, `followed` that no occupied pad was leased, and `split` that honest agents"
+    yield "merge to different digests. The columns of a question give way to these:\n"
     yield from (f"- `{name}`: {text}." for name, text in PAYMENT_METRICS.items())
 
 

@@ -1,6 +1,6 @@
 """The earlier protocol, *rounds*: agents choose an outcome, and convict a new kind of liar.
 
-A scenario without a question runs *rounds*, which docs/older-designs.md describes. It is kept for
+A scenario without a question runs *rounds*, which docs/older/designs.md describes. It is kept for
 programs and swarms of earlier releases, and no other example uses it.
 """
 

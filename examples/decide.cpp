@@ -1,4 +1,4 @@
-// Ask a running node for a meeting point, over its control socket: see docs/control.md.
+// Ask a running node for a meeting point, over its control socket: see docs/formats/control.md.
 //
 //     g++ -std=c++17 -o decide examples/decide.cpp
 //     ./decide robot/control.sock 12 4.5 30

@@ -7,6 +7,7 @@ import re
 import runpy
 import subprocess
 import sys
+from importlib import metadata
 from pathlib import Path
 
 import pytest
@@ -35,14 +36,13 @@ TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
 OLD_NAMES = {old.replace(":", ".") for old in MOVED}
 CODE = {name: re.findall(r"```python\n(.*?)```", text, re.DOTALL) for name, text in TEXTS.items()}
 #: The blocks of this page form one program. All others run alone.
-WORKED_CHANGE = "".join(CODE.pop("docs/pipeline-change.md"))
+WORKED_CHANGE = "".join(CODE.pop("docs/hardware/pipeline-change.md"))
 BLOCKS = [(name, block) for name, blocks in CODE.items() for block in blocks]
 
 #: The tables whose numbers are chosen, and not measured.
 SPECIFIED = {
     ("arithmetic", "version"),
     ("engine", "configuration"),
-    ("errors", "status"),
     ("hyperedges", "qubits"),
     ("kinds", "kind"),
     *(("link", title) for title in ("header", "kind", "field")),
@@ -62,7 +62,13 @@ NO_FIGURE = re.compile(r"\]\(.*?\)|ECP5-\d+F|Python 3[\d. to]+|License 2\.0|4×4
 
 
 @pytest.mark.slow_cases(
-    page=["docs/frames.md", "docs/kinds.md", "docs/ip.md", "docs/link.md", "docs/tutorial.md"]
+    page=[
+        "docs/frames/frames.md",
+        "docs/protocol/kinds.md",
+        "docs/ip.md",
+        "docs/formats/link.md",
+        "docs/tutorial.md",
+    ]
 )
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -134,7 +140,7 @@ def find_old_paths(text: str) -> list[str]:
 def test_only_the_pages_on_releases_name_old_paths() -> None:
     sample = "`tmesh.sections.Slot`, `tmesh.consensus.sections`\nfrom tmesh import Node, checks"
     assert find_old_paths(sample) == ["tmesh.sections.Slot", "tmesh.checks"]
-    pages = TEXTS.keys() - {"CHANGELOG.md", "docs/upgrading.md"}
+    pages = TEXTS.keys() - {"CHANGELOG.md", "docs/older/upgrading.md"}
     assert not [(page, name) for page in pages for name in find_old_paths(TEXTS[page])]
 
 
@@ -155,7 +161,7 @@ def test_the_manual_describes_tiles_as_the_data_sheet_does() -> None:
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:
-    assert all(name in TEXTS["docs/protocols.md"] for name in PROTOCOLS)
+    assert all(name in TEXTS["docs/measurements/protocols.md"] for name in PROTOCOLS)
 
 
 def test_reference_pages_are_those_of_the_code() -> None:
@@ -172,21 +178,22 @@ def test_pages_show_the_stored_rows_of_measured_tables() -> None:
     """`make tables` measures them."""
     stored = json.loads((ROOT / "docs/tables.json").read_text(encoding="utf-8"))
     assert stored.keys() == {*TABLES["list_commands"](ROOT / "docs")}, "run make tables ONLY=…"
-    rows = {command: table["rows"] for command, table in stored.items()}
     for page in TABLES["list_pages"](ROOT / "docs"):
         text = page.read_text(encoding="utf-8")
         advice = f"{page.name} differs: run make tables ONLY='--stored docs/tables.json'"
-        assert text == TABLES["replace_rows"](text, rows), advice
+        assert text == TABLES["replace_rows"](text, stored), advice
     for command, table in stored.items():
         assert re.fullmatch(r"[0-9a-f]{10,}\+?", table["commit"]), command
 
 
 def test_the_energies_of_software_are_its_measured_times_at_3_watts() -> None:
-    rows = (row for row in TEXTS["docs/engine.md"].splitlines() if row.startswith("| "))
+    rows = (row for row in TEXTS["docs/hardware/engine.md"].splitlines() if row.startswith("| "))
     times = {row.split(" | ")[0]: row.replace(",", "").split(" | ") for row in rows}
     works = times["| a step on separate pairs"], times["| `eigvalsh`"]
     wanted = [f"{3 * float(work[column]):,.0f}" for work in works for column in (3, 5, 6)]
-    (line,) = re.findall(r"^At an assumed 3 W a core(.*)", TEXTS["docs/asic-engine.md"], re.M)
+    (line,) = re.findall(
+        r"^At an assumed 3 W a core(.*)", TEXTS["docs/measurements/asic-engine.md"], re.M
+    )
     assert re.findall(r"\d+(?:,\d+)?", line) == wanted
 
 
@@ -195,7 +202,7 @@ def test_only_listed_tables_have_figures_without_a_command() -> None:
     unmeasured = {
         (Path(page).stem, title)
         for page, text in TEXTS.items()
-        if Path(page).parent.as_posix() in ("docs", "docs/poses", "examples")
+        if page.startswith(("docs/", "examples/")) and not page.startswith("docs/reference/")
         for title in re.findall(r"^\| (.*?) \|.*\n.*--:", TABLES["TABLE"].sub("", text), re.M)
     }
     assert unmeasured <= SPECIFIED | STORED_APART
@@ -270,32 +277,48 @@ def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
     assert drawn == {name: Shape.cast(shape).width for name, shape in shapes.items()}
 
 
+ORIGIN = {"release": "0.3.0", "commit": "aaaaaaaaaa", "processor": "Z80"}
+CAPTION = "\n*Measured with T-MESH 0.3.0. Processor: Z80.*\n"
+
+
 def test_a_command_may_have_backslashes_and_several_lines() -> None:
     page = "    tmesh it '\\d+' \\\n      --all\n\n| row | s |\n|---|--:|\n| one | {} |\n".format
-    assert TABLES["replace_rows"](page(1), {r"tmesh it '\d+' --all": ["| one | inf |"]}) == page(
-        "inf"
-    )
+    measured = {r"tmesh it '\d+' --all": ORIGIN | {"rows": ["| one | inf |"]}}
+    assert TABLES["replace_rows"](page(1), measured) == page("inf") + CAPTION
 
 
 def test_two_rows_with_one_label_are_refused() -> None:
     page, rows = "    tmesh it\n\n| row | s |\n|---|--:|\n| a | 1 |\n", ["| a | 2 |", "| a | 3 |"]
     with pytest.raises(InvalidInput, match=r"^`tmesh it` has 2 rows like \| a"):
-        TABLES["replace_rows"](page, {"tmesh it": rows})
+        TABLES["replace_rows"](page, {"tmesh it": ORIGIN | {"rows": rows}})
     with pytest.raises(InvalidInput, match=r"^the table of `tmesh it` has 2 rows like \| a"):
-        TABLES["replace_rows"](page + "| a | 4 |\n", {"tmesh it": rows[:1]})
+        TABLES["replace_rows"](page + "| a | 4 |\n", {"tmesh it": ORIGIN | {"rows": rows[:1]}})
 
 
 def test_a_page_gets_the_rows_of_another_store_without_a_measurement(tmp_path: Path) -> None:
-    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| b | {} |\n\n".format
+    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| b | {} |\n{}\n".format
     page, store, other = (tmp_path / name for name in ("page.md", "tables.json", "other.json"))
-    measured = {"tmesh one": {"commit": "aaaaaaaaaa", "rows": ["| a | 1 |", "| b | 2 |"]}}
-    page.write_text(table("one", 0) + table("two", 0), encoding="utf-8")
+    measured = {"tmesh one": ORIGIN | {"rows": ["| a | 1 |", "| b | 2 |"]}}
+    page.write_text(table("one", 0, "") + table("two", 0, ""), encoding="utf-8")
     store.write_text("{}", encoding="utf-8")
     other.write_text(json.dumps(measured), encoding="utf-8")
     with pytest.raises(InvalidInput, match=r"other\.json lacks `tmesh two`"):
         TABLES["copy_tables"](tmp_path, [], other)
-    assert page.read_text(encoding="utf-8") == table("one", 2) + table("two", 0)
+    assert page.read_text(encoding="utf-8") == table("one", 2, CAPTION) + table("two", 0, "")
     assert json.loads(store.read_text(encoding="utf-8")) == measured
+
+
+@pytest.mark.parametrize(
+    ("model", "name"),
+    [
+        ("Intel(R) Xeon(R) Processor @ 2.60GHz", "Intel Xeon at 2.6 GHz"),
+        ("Intel(R) Core(TM) i7-8550U CPU @ 1.80GHz", "Intel Core i7-8550U at 1.8 GHz"),
+        ("AMD EPYC 7763 64-Core Processor", "AMD EPYC 7763 64-Core"),
+    ],
+)
+def test_a_caption_names_the_processors_model(model: str, name: str, tmp_path: Path) -> None:
+    (tmp_path / "cpuinfo").write_text(f"model\t: 85\nmodel name\t: {model}\n", encoding="utf-8")
+    assert TABLES["describe_processor"](tmp_path / "cpuinfo") == name
 
 
 def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
@@ -309,7 +332,7 @@ def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
         select_commands(commands, ["area"])
 
 
-def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
+def test_a_measurement_stores_its_rows_and_origin_and_spares_other_tables(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     outputs = {
@@ -321,95 +344,30 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
     monkeypatch.setitem(
         measure_tables.__globals__,
         "run_command",
-        lambda command, _, **variables: outputs[" ".join(command.split()[:2])],
+        lambda command, _: outputs[" ".join(command.split()[:2])],
     )
-    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| shown | {} |\n\n".format
-    old = {"tmesh old": {"commit": "aaaaaaaaaa", "rows": ["| shown | 1 |"]}}
+    monkeypatch.setitem(measure_tables.__globals__, "describe_processor", lambda: "M68000")
+    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| shown | {} |\n{}\n".format
+    old = {"tmesh old": ORIGIN | {"rows": ["| shown | 1 |"]}}
     page, store = tmp_path / "page.md", tmp_path / "tables.json"
-    page.write_text(table("old", 1) + table("new", 0), encoding="utf-8")
+    page.write_text(table("old", 1, CAPTION) + table("new", 0, CAPTION), encoding="utf-8")
     store.write_text(json.dumps(old), encoding="utf-8")
     measure_tables(tmp_path, ["new"])
-    assert page.read_text(encoding="utf-8") == table("old", 1) + table("new", 7)
-    rows = ["| shown | 7 |", "| hidden | 8 |"]
-    new = {"tmesh new": {"commit": "0123456789+", "rows": rows, "loaded": {}, "executed": {}}}
+    release = metadata.version("tmesh")
+    caption = f"\n*Measured with T-MESH {release}. Processor: M68000.*\n"
+    assert page.read_text(encoding="utf-8") == table("old", 1, CAPTION) + table("new", 7, caption)
+    origin = {"release": release, "commit": "0123456789+", "processor": "M68000"}
+    new = {"tmesh new": origin | {"rows": ["| shown | 7 |", "| hidden | 8 |"]}}
     assert json.loads(store.read_text(encoding="utf-8")) == old | new
     outputs["tmesh new"] = "| renamed | 7 |\n"
     with pytest.raises(InvalidInput, match=r"`tmesh new` has no row like \| shown"):
         measure_tables(tmp_path, ["new"])
 
 
-COMMANDS = """
-def start(): return 'idle'
-class Table:
-    def measure(self): return 'called'
-    def draw(self): return 'idle'
-Table().measure()
-"""
-
-
-@pytest.mark.parametrize(
-    ("edits", "reason"),
-    [
-        ({"sw/unused.py": "SIZE = 2"}, None),
-        ({"sw/used.py": '"""Prose."""\nimport os\nSIZE = 1  # metres'}, None),
-        ({"sw/used.py": "from sw.moved import SIZE", "sw/moved.py": "SIZE = 1"}, None),
-        ({"sw/used.py": "SIZE = 2", "sw/unused.py": "SIZE = 1  # metres"}, "sw/used.py"),
-        ({"sw/commands.py": COMMANDS.replace("'idle'", "0")}, None),
-        ({"sw/commands.py": COMMANDS.replace("'called'", "0")}, "sw/commands.py"),
-        ({"sw/kernel.py": "def kernel(): return 0"}, "sw/kernel.py"),
-        ({"sw/peer.c": "long size;"}, "sw/peer.c"),
-        ({"sim/harness.c": "long size;"}, None),
-        ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789+"}}'}, "changes"),
-        ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789"}}'}, "0123456789"),
-    ],
-    ids=[
-        "unused",
-        "prose",
-        "moved",
-        "changed",
-        "idle functions",
-        "executed method",
-        "cached kernel",
-        "other language",
-        "other package",
-        "uncommitted",
-        "lost commit",
-    ],
-)
-def test_a_table_is_stale_if_code_that_it_executed_has_changed(
-    edits: dict[str, str], reason: str | None, tmp_path: Path
-) -> None:
-    def write_files(files: dict[str, str]) -> None:
-        for name, text in files.items():
-            (tmp_path / name).parent.mkdir(exist_ok=True)
-            (tmp_path / name).write_text(text, encoding="utf-8")
-
-    write_files(
-        {
-            ".gitignore": "__pycache__",
-            "docs/index.md": "    python -m sw.it\n\n| row | m |\n|---|--:|\n| size | 0 |\n",
-            "docs/tables.json": "{}",
-            "sw/it.py": "from sw import commands, kernel, used\nprint(f'| size | {used.SIZE} |')",
-            "sw/commands.py": COMMANDS,
-            "sw/kernel.py": "def kernel(): return 'numba'",
-            "sw/used.py": "SIZE = 1",
-            "sw/unused.py": "SIZE = 1",
-            "sw/peer.c": "int size;",
-            "sim/harness.c": "int size;",
-        }
-    )
-    for words in "init", "add .", "-c user.name=a -c user.email=a commit --no-gpg-sign -m a":
-        TABLES["run_command"](f"git {words}", tmp_path)
-    TABLES["measure_tables"](tmp_path / "docs", [])
-    write_files(edits)
-    stale = dict(TABLES["list_stale_tables"](tmp_path / "docs", []))
-    assert stale["python -m sw.it"].endswith(reason) if reason else not stale
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("page", "scenario"),
-    [("docs/frames.md", "gossip --arithmetic 5"), ("docs/tutorial.md", "mission")],
+    [("docs/frames/frames.md", "gossip --arithmetic 5"), ("docs/tutorial.md", "mission")],
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""

@@ -224,7 +224,7 @@ def test_a_file_of_links_keeps_its_digest(arguments, release):
 def test_glued_frames_keep_their_bits_but_for_firm_overlaps(arguments, release):
     """In each stored round, the release contested an overlap in which over f = 3 agents agree.
 
-    That was a fault (docs/upgrading.md). With `--release`, each bit must be the stored one.
+    That was a fault (docs/older/upgrading.md). With `--release`, each bit must be the stored one.
     """
     corrected = run_for_answer(f"glue {arguments}")
     released = run_for_answer(f"glue {arguments} --release 0.10")

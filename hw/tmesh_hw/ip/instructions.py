@@ -98,7 +98,8 @@ def _describe_limits(config: CoreConfig) -> Iterator[str]:
 - Write each entry of a memory before its first use. A reset keeps the memories.
 - Reset the engine through the register `control` only between packets. Pending commands get no
   reply. An interrupted reply ends with one zero word, which the receiver must take.
-- T-MESH's docs/arithmetic.md has the bounds of all further operations, and the valid operands."""
+- T-MESH's docs/hardware/arithmetic.md has the bounds of all further operations, and the valid
+  operands."""
 
 
 def _describe_quads() -> Iterator[str]:

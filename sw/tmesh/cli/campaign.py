@@ -21,7 +21,7 @@ from tmesh.support.files import named
 
 
 def campaign(
-    study: Annotated[Path, typer.Argument(help="Campaign file: see docs/campaigns.md.")],
+    study: Annotated[Path, typer.Argument(help="Campaign file: see docs/protocol/campaigns.md.")],
     output: Annotated[
         Path | None,
         typer.Option(

@@ -1,1 +1,1 @@
-"""All that exists only for programs and data of earlier releases; see docs/upgrading.md."""
+"""All that exists only for programs and data of earlier releases; see docs/older/upgrading.md."""

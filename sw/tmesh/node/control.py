@@ -1,7 +1,7 @@
 """The control socket of a running node: each command is a line of JSON, and so is each reply.
 
-The socket is a file in the node's folder, and only its owner can open it. docs/control.md lists the
-commands.
+The socket is a file in the node's folder, and only its owner can open it. docs/formats/control.md
+lists the commands.
 """
 
 import asyncio

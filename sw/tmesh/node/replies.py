@@ -17,7 +17,7 @@ from tmesh.fusion.value import get_ruling, is_undecided
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
-    """Return a result as the JSON object of the control socket and `--json` (docs/control.md)."""
+    """Return a result as JSON for the control socket and `--json` (docs/formats/control.md)."""
     slot = result.slot
     fields: dict[str, Any] = {
         "resource": slot.resource.decode(errors="backslashreplace"),

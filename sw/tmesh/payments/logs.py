@@ -36,7 +36,7 @@ _FINGERPRINT_BYTES = 8
 
 
 class LedgerMessage(enum.IntEnum):
-    """The first field of each message about the ledgers. docs/formats.md lists the other fields."""
+    """The first field of each message about the ledgers. docs/formats/nodes.md has the rest."""
 
     HEADS = 0
     WANTED = 1

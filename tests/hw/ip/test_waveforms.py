@@ -64,7 +64,7 @@ def test_the_page_shows_the_bursts_of_a_solver() -> None:
     for name, port in (("matrices in", "s_axis_tready"), ("results out", "m_axis_tvalid")):
         counts = (np.array(list(levels[port])) == "‾").reshape(-1, 18).sum(axis=1)
         rows[name] = "".join(str(count or "_") for count in counts)
-    assert drawn(rows) in (DOCS / "older-designs.md").read_text("utf-8"), drawn(rows)
+    assert drawn(rows) in (DOCS / "older/designs.md").read_text("utf-8"), drawn(rows)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ from tmesh.fusion.rays import to_rotation
 from tmesh.support import plugs
 from tmesh.support.text import protect_cell
 
-#: One question's result in plain types, with agents under their ids. docs/files.md has the keys.
+#: One question's result in plain types, with agents under their ids.
+#: docs/frames/files.md has the keys.
 Record = dict[str, Any]
 
 #: The keys of a record that follow the value in each row of a CSV file.

@@ -150,7 +150,7 @@ class Certificate(abc.ABC):
 
     @abc.abstractmethod
     def _list_fields(self) -> list[object]:
-        """Return the items of the encoding; docs/formats.md lists them."""
+        """Return the items of the encoding; docs/formats/nodes.md lists them."""
 
     # Released members, in the terms of *rounds*
 

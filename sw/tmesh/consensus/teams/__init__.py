@@ -1,4 +1,4 @@
-"""Overlapping teams certify their own frames, and anybody glues them (docs/teams.md).
+"""Overlapping teams certify their own frames, and anybody glues them (docs/frames/teams.md).
 
 - `cover` cuts a mesh into teams.
 - `rounds` names the slot of each team.

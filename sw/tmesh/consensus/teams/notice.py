@@ -1,4 +1,4 @@
-"""The message by which neighbours exchange the certificates of a round (docs/teams.md)."""
+"""The message by which neighbours exchange the certificates of a round (docs/frames/teams.md)."""
 
 import dataclasses
 import hashlib

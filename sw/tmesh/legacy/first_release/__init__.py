@@ -1,1 +1,1 @@
-"""Mechanisms of the first release that today's code has replaced; see docs/upgrading.md."""
+"""Mechanisms of the first release that today's code has replaced; see docs/older/upgrading.md."""

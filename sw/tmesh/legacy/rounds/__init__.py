@@ -1,4 +1,4 @@
-"""The older protocol *rounds*, which chooses labels; see docs/older-designs.md.
+"""The older protocol *rounds*, which chooses labels; see docs/older/designs.md.
 
 *Opinions.* The possible outcomes are the leaves of a binary tree. For each *branching* of the tree,
 an agent holds an *opinion*: a number whose sign says which side it prefers. Its first opinion is
@@ -41,7 +41,7 @@ agent is silent, it computes the same opinions, bit for bit. Campaigns select it
 "rounds"`. `tmesh measure` has the unlisted commands `swarms`, `arena`, `exclusions`, `ties`,
 `scale` and `reality`. `make schedules` and `make exploration` test the protocol.
 
-*Limits*, besides those in docs/older-designs.md:
+*Limits*, besides those in docs/older/designs.md:
 
 - Unless all agents hear each other, an agent that is on more lists has more influence. Liars of the
   kind `deaf` then need less false evidence to win.

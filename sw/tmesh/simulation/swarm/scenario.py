@@ -108,7 +108,7 @@ class Scenario(Settings, ReleasedMembers):
     byzantine: Annotated[dict[str, Count | Agents], Field(strict=False)] = Field(default={})
     """Kinds of Byzantine agents, each with a count or a list of agent numbers, such as
     `{ turn = 3 }`. A kind is the name of a colluder (docs/swarm.md), or `module:Class` with a
-    module beside the scenario. *Rounds* has its own kinds (docs/older-designs.md)."""
+    module beside the scenario. *Rounds* has its own kinds (docs/older/designs.md)."""
     topology: Topology = Topology()
     """The mesh."""
     edges: str | None = None

@@ -1,4 +1,4 @@
-"""The lines of the control socket's command `track`, against docs/control.md."""
+"""The lines of the control socket's command `track`, against docs/formats/control.md."""
 
 import dataclasses
 import json
