@@ -192,7 +192,7 @@ def test_the_worked_packet_of_the_manual_stores_its_qubit():
 
 @pytest.mark.slow
 def test_the_c_example_gossips_on_the_verilated_export(tmp_path):
-    shutil.copytree(ROOT / "examples/verilog", tmp_path, dirs_exist_ok=True)
+    shutil.copytree(ROOT / "examples/core/verilog", tmp_path, dirs_exist_ok=True)
     commands = re.findall(r"^ \*     (.*)", (tmp_path / "sweep.c").read_text("utf-8"), re.M)
     printed = run_as_printed(tmp_path, commands)
 

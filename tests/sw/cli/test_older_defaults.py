@@ -130,7 +130,7 @@ def test_a_scenario_that_uses_no_engine_gets_no_notice(capsys):
 
 
 def test_a_bare_fusion_of_a_table_gets_the_option_of_the_present_arithmetic(capsys):
-    command = f"fuse {ROOT}/examples/headings.csv"
+    command = f"fuse {ROOT}/examples/protocol/headings.csv"
     (notice,) = list_notices(capsys, command)
     assert list_notices(capsys, f"{command} {notice.partition(' give ')[2]}") == []
 

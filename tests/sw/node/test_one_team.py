@@ -20,7 +20,7 @@ from tmesh.node.member_names import MemberNames
 from .swarms import Air, make_swarm, read_cards, running, simulated
 from .test_teams import TRUTH, certify_all
 
-LINKS = Path(__file__).parents[3] / "examples/testnet_links.csv"
+LINKS = Path(__file__).parents[3] / "examples/protocol/testnet_links.csv"
 
 
 @simulated

@@ -47,7 +47,7 @@ def read_trails(
 
     Examples
     --------
-    >>> log = read_trails("examples/trails.csv")  # doctest: +SKIP
+    >>> log = read_trails("examples/robots/trails.csv")  # doctest: +SKIP
     >>> fused = None
     >>> for trails in log.replay(log.list_ticks(5)):  # doctest: +SKIP
     ...     fused = tmesh.fuse(trails, previous=fused)

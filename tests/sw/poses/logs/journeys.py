@@ -1,6 +1,6 @@
 """Robots on known paths, and their logs as tables and as PyFG. It shares no code with the readers.
 
-`python -m tests.sw.poses.logs.journeys` writes examples/trails.csv.
+`python -m tests.sw.poses.logs.journeys` writes examples/robots/trails.csv.
 """
 
 import itertools
@@ -129,10 +129,10 @@ def format_rows(rows: list[dict[str, object]]) -> str:
 
 
 def make_example() -> Journey:
-    """Return the journey of examples/trails.csv."""
+    """Return the journey of examples/robots/trails.csv."""
     return make_journey(6, 45, parked=1, noise=0.05)
 
 
 if __name__ == "__main__":
     text = format_rows(make_example().to_rows())
-    Path("examples/trails.csv").write_text(text.replace("time", "time_s").replace("yaw", "yaw_rad"))
+    Path("examples/robots/trails.csv").write_text(text.replace("time", "time_s").replace("yaw", "yaw_rad"))

@@ -1,6 +1,6 @@
 // Ask a running node for a meeting point, over its control socket: see docs/formats/control.md.
 //
-//     g++ -std=c++17 -o decide examples/decide.cpp
+//     g++ -std=c++17 -o decide examples/protocol/decide.cpp
 //     ./decide robot/control.sock 12 4.5 30
 //
 // It prints the node's reply, one line of JSON. Read that with the JSON library of your choice.
