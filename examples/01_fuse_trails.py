@@ -1,0 +1,1 @@
+robots/fuse_trails.py

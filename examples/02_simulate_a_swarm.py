@@ -1,0 +1,1 @@
+robots/simulate_poses_with_liars.py

@@ -1,0 +1,1 @@
+robots/bring_your_own_evidence.py

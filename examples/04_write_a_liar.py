@@ -1,0 +1,1 @@
+robots/write_a_liar.py

@@ -1,0 +1,1 @@
+robots/certify_a_map_on_nodes.py

@@ -1,0 +1,1 @@
+protocol/check_a_certificate.py

@@ -1,0 +1,1 @@
+robots/connect_ros2.py

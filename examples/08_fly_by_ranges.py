@@ -1,0 +1,1 @@
+robots/fly_by_ranges.py

@@ -1,0 +1,1 @@
+robots/map_real_scans.py

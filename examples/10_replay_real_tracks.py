@@ -1,0 +1,1 @@
+robots/replay_real_tracks.py

@@ -1,0 +1,1 @@
+core/compute_with_density_matrices.py

@@ -1,0 +1,1 @@
+core/export_the_eigensolver.py

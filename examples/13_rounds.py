@@ -1,0 +1,1 @@
+older/choose_by_rounds.py

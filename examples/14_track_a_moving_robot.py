@@ -1,0 +1,1 @@
+robots/track_a_moving_robot.py

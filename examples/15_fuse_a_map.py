@@ -1,0 +1,1 @@
+robots/fuse_a_map.py

@@ -1,0 +1,1 @@
+robots/simulate_a_map.py

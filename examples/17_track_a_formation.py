@@ -1,0 +1,1 @@
+robots/track_a_formation.py

@@ -1,0 +1,1 @@
+robots/stream_trails.py

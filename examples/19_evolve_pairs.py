@@ -1,0 +1,1 @@
+core/evolve_pairs.py

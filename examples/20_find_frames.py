@@ -1,0 +1,1 @@
+protocol/find_frames.py

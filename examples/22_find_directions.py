@@ -1,0 +1,1 @@
+core/find_directions.py

@@ -1,0 +1,1 @@
+core/interfere_in_hyperedges.py

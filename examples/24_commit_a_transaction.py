@@ -1,0 +1,1 @@
+protocol/commit_a_transaction.py
