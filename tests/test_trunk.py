@@ -116,5 +116,6 @@ def test_the_names_in_scenarios_are_those_of_the_applications_tables():
 
 def test_the_architecture_names_the_owner_of_each_folder_outside_the_trunk():
     page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    stated = dict(re.findall(r"(?m)^\| `([^`]+)` \| (application|legacy) \|", page))
+    lists = re.findall(r"(?m)^- \*\*(application|legacy)\*\*: (.+)", page)
+    stated = {path: owner for owner, paths in lists for path in re.findall(r"`([^`]+)`", paths)}
     assert stated == {locate_package(name).as_posix(): owner for name, owner in OWNERS.items()}
