@@ -1,4 +1,4 @@
-"""Adds the last results of `make mutants` to docs/mutants.json and docs/hardware/verification.md.
+"""Adds the last results of `make mutants` to docs/mutants.json and tests/mutants/README.md.
 
 Survivors that equivalent.toml lists are not counted. Run it at the commit that was measured.
 """
@@ -15,7 +15,7 @@ from equivalent import judged
 from tmesh.support.files import write_text
 
 ROOT = Path(__file__).parents[2]
-KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "docs/hardware/verification.md"
+KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "tests/mutants/README.md"
 TITLES = "| subject | mutants | noticed | % | conditions |\n|---|--:|--:|--:|---|\n"
 
 _FITTED = "**optimistic**: the tests were written to notice these mutants"
