@@ -427,7 +427,8 @@ def test_changes_are_told() -> None:
 def test_the_table_of_the_documentation_is_that_of_the_figures() -> None:
     docs = Path(__file__).parents[3] / "docs"
     records = json.loads((docs / "boards.json").read_text(encoding="utf-8"))
-    assert figures.table(records) in (docs / "boards.md").read_text(encoding="utf-8")
+    page = (docs / "measurements/core-size.md").read_text(encoding="utf-8")
+    assert figures.table(records) in page
 
 
 def test_a_clock_has_room_for_what_nextpnr_does_not_time() -> None:

@@ -16,7 +16,7 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_sim.engine_cycles import CountingDevice
 from tmesh_sim.poses.relax_operands import draw_operands
 
-#: The designs with two clocks, as docs/boards.md and docs/hardware/soc.md state them.
+#: The designs with two clocks, as docs/hardware/configurations.md and soc.md state them.
 RATIOS = {"ecpix5-tensor": 3, "ecpix5-trail": 3, "ecpix5-map": 2}
 RATIOS |= {"zynq7020-trail": 2, "k26-trail": 2, "zu7ev-trail": 2}
 

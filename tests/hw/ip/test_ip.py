@@ -22,7 +22,7 @@ from tmesh_hw.ip import REGISTERS, package, ports
 from tmesh_hw.ip.top import IpTop
 from tmesh_hw.layouts import word_layout
 
-DOCS = Path(__file__).parents[3] / "docs" / "ip.md"
+DOCS = Path(__file__).parents[3] / "docs/hardware/exports.md"
 
 #: All blocks, and little of each.
 SMALL = CoreConfig(lanes=1, gossip_lanes=1, agents=64, operators=2, rounds=1, eigenvectors=False)

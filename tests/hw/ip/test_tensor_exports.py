@@ -182,7 +182,8 @@ def test_the_header_writes_a_run_that_joins_two_qubits(tmp_path):
 
 
 def test_the_worked_packet_of_the_manual_stores_its_qubit():
-    words = re.findall(r"^    ([0-9A-F]{8})  ", (ROOT / "docs/ip.md").read_text("utf-8"), re.M)
+    page = (ROOT / "docs/hardware/exports.md").read_text("utf-8")
+    words = re.findall(r"^    ([0-9A-F]{8})  ", page, re.M)
     config, sent = CONFIGS["ulx3s-25f-tensor"], np.array([[int(x, 16)] for x in words], np.uint32)
     wanted = build_packet(config, Command.PUT_STATES, np.array([[1, 1, 0, -1]]) << 15, address=5)
     wanted[0, 0] |= 7 << 16
