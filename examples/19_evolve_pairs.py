@@ -1,1 +1,1 @@
-core/evolve_pairs.py
+core/spread_heat_along_a_chain.py

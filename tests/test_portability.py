@@ -37,7 +37,7 @@ def test_no_call_gives_by_position_what_newer_pythons_take_by_keyword():
     calls = [
         f"{path.relative_to(ROOT)}:{node.lineno}"
         for path in (*SOURCES, *ROOT.glob("examples/**/*.py"))
-        if names.search(text := path.read_text(encoding="utf-8"))
+        if not path.is_symlink() and names.search(text := path.read_text(encoding="utf-8"))
         for node in ast.walk(ast.parse(text))
         if isinstance(node, ast.Call)
         and len(node.args) > MAX_POSITIONAL.get(ast.unparse(node.func), len(node.args))

@@ -1,19 +1,23 @@
 """The tensor core computes with density matrices: it merges, purifies and diagonalises them."""
 
+import numpy as np
+
 import tmesh
+
+SWAP = np.eye(4)[[0, 2, 1, 3]]
 
 up, down, tilted = tmesh.density([[0, 0, 1], [0, 0, -1], [0.6, 0, 0.5]])  # from Bloch vectors
 
-with tmesh.open_device("model", "ulx3s-25f-tensor") as device:  # or "verilator": the same bits
-    cancelled, visibility = device.interfere(up, down)
-    print(f"up and down: purity {device.purity(cancelled):.3f}, visibility {visibility:.3f}")
+with tmesh.open_core("model") as core:  # "verilator" runs the gateware, and gives the same bits
+    # A swap test projects two qubits onto their symmetric subspace. Opposite states cancel.
+    merged, _, success = core.evolve((np.eye(4) + SWAP) / 2, up, down, weight=True)
+    print(f"up and down: purity {core.purity(merged):.3f}, probability of success {success:.3f}")
 
     for kappa in (1, 2, 4):
-        state = device.purify(tilted, kappa)
-        print(f"tilted, purified with κ = {kappa}: entropy {device.entropy(state):.4f} nat")
+        state = core.purify(tilted, kappa)
+        print(f"tilted, purified with κ = {kappa}: entropy {core.entropy(state):.4f} nat")
 
-    pair = device.kron(tilted, up)
-    print("eigenvalues of tilted ⊗ up:", device.eigvalsh(pair).round(4))
-    print(
-        "Bloch vector of its first qubit:", tmesh.bloch(device.partial_trace(pair, keep=0)).round(4)
-    )
+    pair = core.kron(tilted, up)
+    print("eigenvalues of tilted ⊗ up:", core.eigvalsh(pair).round(4))
+    first = core.partial_trace(pair, keep=0)
+    print("Bloch vector of its first qubit:", tmesh.bloch(first).round(4))

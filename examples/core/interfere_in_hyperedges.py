@@ -26,13 +26,13 @@ for k in range(2, QUBITS + 1):
 figure = Figure(figsize=(9, 3.6), layout="constrained")
 left, right = figure.subplots(1, 2, sharex=True)
 entropies = {}
-name = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
-with tmesh.open_device(name, "ulx3s-25f-tensor") as device:
+device = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
+with tmesh.open_core(device) as core:
     for rule, (k, gates) in rules.items():
         history = [start]
         for order in orders:
-            history.append(device.evolve_hyperedges(gates, history[-1], [order[:k]]))
-            if device.entropy(history[-1].mean(axis=0)) < EPSILON:
+            history.append(core.evolve_hyperedges(gates, history[-1], [order[:k]]))
+            if core.entropy(history[-1].mean(axis=0)) < EPSILON:
                 print(f"{rule}: decided after {len(history) - 1} steps")
                 break
         else:
@@ -42,9 +42,10 @@ with tmesh.open_device(name, "ulx3s-25f-tensor") as device:
         vectors = tmesh.bloch(history)
         lengths = np.linalg.norm(vectors, axis=2)
         left.plot(np.linalg.norm(vectors.sum(axis=1), axis=1) / lengths.sum(axis=1), label=rule)
-        entropies[rule] = device.entropy(np.mean(history, axis=1))
+        entropies[rule] = core.entropy(np.mean(history, axis=1))
         right.plot(entropies[rule])
-    print(f"calls left to the host: {device.fallbacks.total()}")
+    if core.cycles is not None:  # `model` has no clock
+        print(f"clock cycles of the core: {core.cycles:,}")
 
 left.set(title="All rules make the qubits agree", xlabel="step", ylabel="coherence")
 right.set(title="Only interference decides", xlabel="step", ylabel="entropy of the mixture, nat")

@@ -1,6 +1,6 @@
 """Check a certificate offline. It takes only the swarm's public file, and no node or secret key.
 
-The nodes of 05_run_real_nodes.py signed this one: the file holds `certificate.encoded`.
+The nodes of ../robots/certify_a_map_on_nodes.py signed this one, which is `certificate.encoded`.
 `tmesh verify` makes the same check on the command line.
 """
 
@@ -12,7 +12,7 @@ import tmesh
 from tmesh.consensus.finality import Certificate
 from tmesh.node.members import Swarm
 
-folder = Path(__file__).with_name("certificate")
+folder = Path(__file__).resolve().with_name("certificate")
 swarm = Swarm.load(folder / "swarm.json")  # get this file from a source that you trust
 data = (folder / "where.cert").read_bytes()  # this one may come from anybody
 

@@ -17,9 +17,9 @@ rotations = noise * truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
 is_false = rng.random(len(pairs)) < 0.2
 rotations[is_false] = Rotation.random(int(is_false.sum()), rng=rng)
 
-name = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
-with tmesh.open_device(name, "ulx3s-25f-tensor") as device:
-    found = tmesh.find_frames(pairs, rotations, device=device, arithmetic=5)
+device = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
+with tmesh.open_core(device) as core:
+    found = tmesh.find_frames(pairs, rotations, device=core, arithmetic=5)
 
 offsets = (truth.inv() * found.frames)[found.granted]  # the common frame is arbitrary
 errors = np.degrees((offsets * offsets.mean().inv()).magnitude())

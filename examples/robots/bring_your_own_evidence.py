@@ -6,7 +6,7 @@ import tmesh
 from tmesh.formats import read_evidence
 
 # Seven ground robots measured ranges and bearings. The header tells the kind of question.
-file = Path(__file__).with_name("sightings.csv")
+file = Path(__file__).resolve().with_name("sightings.csv")
 table = read_evidence(file)
 fused = tmesh.fuse(table.evidence)
 # Without GPS, one robot defines the map's frame and can move it. Each reads the map from itself.

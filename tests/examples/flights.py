@@ -1,4 +1,4 @@
-"""The table of flights in examples/README.md. It needs `make robots`.
+"""The table of flights in docs/poses/examples.md. It needs `make robots`.
 
 python -m tests.examples.flights FIRST_SEED FLIGHTS
 """
@@ -31,7 +31,7 @@ def summarise_errors(label, errors):
 
 
 if __name__ == "__main__":
-    sys.path.insert(0, str(Path(__file__).parents[2] / "examples"))
+    sys.path.insert(0, str(Path(__file__).parents[2] / "examples/robots"))
     first, flights = map(int, sys.argv[1:])
     errors = np.transpose([measure_flight(seed) for seed in range(first, first + flights)])
     labels = "of a drone from its spot", "of a distance between two drones"

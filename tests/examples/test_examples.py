@@ -24,10 +24,15 @@ from tests.public_data import find_data
 from tests.sw.cli.test_fuse_maps import TRUTH
 from tests.sw.poses.ros.ports import find_free_ports
 from tests.waiting import PATIENCE, run_patiently
+from tmesh.consensus.finality import Certificate
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
-NOTEBOOK = json.loads((EXAMPLES / "tutorial.ipynb").read_text(encoding="utf-8"))
+#: Each Python file once, without the links at the released paths.
+SOURCES = [path for path in EXAMPLES.rglob("*.py") if path == path.resolve()]
+#: This page shows the output of the examples on real data.
+PAGE = ROOT / "docs/poses/examples.md"
+NOTEBOOK = json.loads((EXAMPLES / "robots/plot_poses.ipynb").read_text(encoding="utf-8"))
 CELLS = [cell for cell in NOTEBOOK["cells"] if cell["cell_type"] == "code"]
 
 
@@ -38,6 +43,7 @@ def run_example(tmp_path, monkeypatch, capsys):
     def run(name, *arguments):
         monkeypatch.chdir(tmp_path)
         monkeypatch.setattr("asyncio.run", run_patiently)
+        monkeypatch.setattr("tmesh.node.sections_host.DEVICE_PATIENCE", PATIENCE)
         monkeypatch.setattr(sys, "argv", [name, *map(str, arguments)])
         names = runpy.run_path(str(EXAMPLES / name), run_name="__main__")
         return SimpleNamespace(**names, printed=capsys.readouterr().out)
@@ -70,7 +76,7 @@ def measure_distortion(positions, true_positions, agents):
 
 
 def test_the_ground_robots_find_each_other_and_the_false_odometry(run_example):
-    example = run_example("01_fuse_trails.py")
+    example = run_example("robots/fuse_trails.py")
     places, heading = example.places[:, -1], example.headings[0, -1]
     for robot in range(5):
         x, y, deviation = read_numbers(example.printed, f"robot {robot} is at")
@@ -80,7 +86,7 @@ def test_the_ground_robots_find_each_other_and_the_false_odometry(run_example):
 
 
 def test_tracking_keeps_the_poses_of_a_formation(run_example):
-    example = run_example("17_track_a_formation.py")
+    example = run_example("robots/track_a_formation.py")
     truth = example.positions[:, -1] - example.positions[0, -1]  # robot 0 heads east
     for robot in range(1, 5):
         x, y, deviation = read_numbers(example.printed, f"robot {robot} is at")
@@ -89,7 +95,7 @@ def test_tracking_keeps_the_poses_of_a_formation(run_example):
 
 
 def test_the_simulated_drones_find_each_other_and_the_liars(run_example):
-    example = run_example("02_simulate_a_swarm.py")
+    example = run_example("robots/simulate_poses_with_liars.py")
     result, truth, me = example.result, example.answer.truth.truth[:, -1], example.me
     body = RigidTransform.from_components(truth[me, :3], Rotation.from_euler("z", truth[me, 3]))
     for drone in example.others[:3]:
@@ -99,7 +105,7 @@ def test_the_simulated_drones_find_each_other_and_the_liars(run_example):
 
 
 def test_five_robots_find_the_pad_without_the_lie(run_example):
-    example = run_example("15_fuse_a_map.py")
+    example = run_example("robots/fuse_a_map.py")
     keys = list(example.places)
     fused = example.fused.value.positions | example.fused.value.landmarks
     distances = pdist([fused[key] for key in keys])
@@ -110,7 +116,7 @@ def test_five_robots_find_the_pad_without_the_lie(run_example):
 
 
 def test_the_simulated_drones_find_the_true_pad_and_the_liars(run_example):
-    example = run_example("16_simulate_a_map.py")
+    example = run_example("robots/simulate_a_map.py")
     result, site = example.result, example.answer.truth
     for drone in result.honest[:3]:
         pad = read_numbers(example.printed, f"drone {drone} finds the pad at")
@@ -120,7 +126,7 @@ def test_the_simulated_drones_find_the_true_pad_and_the_liars(run_example):
 
 
 def test_own_evidence_gives_the_world_behind_the_table_and_ignores_each_lie(run_example):
-    printed = run_example("03_bring_your_own_evidence.py").printed
+    printed = run_example("robots/bring_your_own_evidence.py").printed
     for name in ("pad", "mast", "gate"):
         assert math.dist(read_numbers(printed, f"the {name} is at"), [*TRUTH[name], 0]) < 0.4
     assert read_numbers(printed, "certifies the pad at") == read_numbers(printed, "the pad is at")
@@ -132,14 +138,14 @@ def test_own_evidence_gives_the_world_behind_the_table_and_ignores_each_lie(run_
 
 @pytest.mark.slow
 def test_the_decoys_are_pruned_and_the_two_faced_agent_is_convicted():
-    printed = run_plugin_example("04_write_a_liar.py")
+    printed = run_plugin_example("robots/write_a_liar.py")
     assert read_numbers(printed, "the map is")[0] < 0.5
     assert "pruned sightings: [(2, 'pad'), (5, 'pad')]" in printed
     assert read_numbers(printed, "two versions:") == [7]
 
 
 def test_each_real_node_finds_the_pad_in_its_own_frame(run_example):
-    example = run_example("05_run_real_nodes.py", "--port", find_free_ports(4))
+    example = run_example("robots/certify_a_map_on_nodes.py", "--port", find_free_ports(4))
     first = example.VIEWS[0]
     assert "pad" not in example.VIEWS[3]
     for robot, view in enumerate(example.VIEWS):
@@ -155,7 +161,7 @@ def test_each_real_node_finds_the_pad_in_its_own_frame(run_example):
 
 @pytest.mark.slow
 def test_the_stream_has_the_driver_where_it_was_at_the_certified_time(run_example):
-    example = run_example("14_track_a_moving_robot.py", "--port", find_free_ports(4))
+    example = run_example("robots/track_a_moving_robot.py", "--port", find_free_ports(4))
     lines = example.printed.splitlines()
     _, seconds, east, north = np.transpose([read_numbers(line, "tick") for line in lines])
     assert len(lines) >= 3
@@ -165,7 +171,7 @@ def test_the_stream_has_the_driver_where_it_was_at_the_certified_time(run_exampl
 
 @pytest.mark.slow
 def test_the_stream_of_trails_has_one_track_and_distances_within_their_levels(run_example):
-    example = run_example("18_stream_trails.py", "--port", find_free_ports(4))
+    example = run_example("robots/stream_trails.py", "--port", find_free_ports(4))
     first, *lines = example.printed.splitlines()
     assert re.fullmatch("now on track [0-9a-f]{32}, with levels against 1 liar", first)
     rows = {tuple(read_numbers(line.replace("is at", ""), "at ")) for line in lines}
@@ -178,7 +184,7 @@ def test_the_stream_of_trails_has_one_track_and_distances_within_their_levels(ru
 
 @pytest.mark.slow
 def test_drones_lease_the_free_pad_and_cannot_spend_a_coin_twice(run_example):
-    lines = run_example("25_pay_for_a_landing_pad.py", "--port", find_free_ports(4)).printed
+    lines = run_example("protocol/pay_for_a_landing_pad.py", "--port", find_free_ports(4)).printed
     assert "drone 1 asks for the west pad: disbelieved" in lines
     assert "drone 1 asks for the east pad: commit" in lines
     assert "drone 1 spends that coin again: spent-input" in lines
@@ -189,18 +195,25 @@ def test_drones_lease_the_free_pad_and_cannot_spend_a_coin_twice(run_example):
 
 
 @pytest.mark.slow
-def test_real_nodes_commit_one_transaction_and_refuse_a_double_spend(run_example):
-    lines = run_example("24_commit_a_transaction.py", "--port", find_free_ports(4)).printed
-    assert "pay Alice with coin 1: commit" in lines
-    assert "pay Bob with coin 2: undecided" in lines
-    assert "pay Carol with coin 1: lost to 'pay Alice'" in lines
-    assert read_numbers(lines, "fusions of node 0 on verilator:")[0] >= 1
-    assert re.findall(r"verified.*verdict='(\w+)'", lines) == ["commit", "undecided"]
+def test_real_nodes_need_the_verilated_node_to_commit_a_plan_and_refuse_its_rival(run_example):
+    """A quorum needs each running node, and a node attests only a value that it has fused."""
+    example = run_example("protocol/commit_a_transaction.py", "--port", find_free_ports(4))
+    assert example.printed.splitlines()[:3] == [
+        "fly along the river: go",
+        "launch at dawn: no go, since the slot says undecided for 'launch at dawn'",
+        "fly over the ridge: no go, since the slot says commit for 'fly along the river'",
+    ]
+    route, launch = map(Certificate.decode, example.certificates.values())
+    assert route.signers == launch.signers == 0b0111
+    assert read_numbers(example.printed, "fusions of node 0 on verilator:")[0] >= 2
+    assert read_numbers(example.printed, "left to the host:") == [0]
+    verdicts = re.findall(r"verified.*nodes \[0, 1, 2\].*verdict='(\w+)'", example.printed)
+    assert verdicts == ["commit", "undecided"]
 
 
 def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run_example):
-    example = run_example("06_check_a_certificate.py")
-    view = runpy.run_path(str(EXAMPLES / "05_run_real_nodes.py"))["VIEWS"][0]
+    example = run_example("protocol/check_a_certificate.py")
+    view = runpy.run_path(str(EXAMPLES / "robots/certify_a_map_on_nodes.py"))["VIEWS"][0]
     distances = pdist([example.landmarks[name] for name in view])
     assert distances == pytest.approx(pdist(list(view.values())), abs=0.01)
     assert read_numbers(example.printed, "the pad is") == [math.dist(view["pad"], view["gate"])]
@@ -210,7 +223,7 @@ def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run
 def test_real_scans_lose_most_false_matches(run_example):
     folder = find_data("room-scans")
     logs = folder / "hotel1.3dmatch.log.gz", folder / "hotel1.gt.log.gz"
-    example = run_example("09_map_real_scans.py", *logs)
+    example = run_example("robots/map_real_scans.py", *logs)
     rows = np.loadtxt(folder / "hotel1.truth.csv.gz", delimiter=",", skiprows=1)
     assert rows[:, 0].tolist() == list(range(55))
     truth = RigidTransform.from_components(rows[:, 1:4], Rotation.from_quat(rows[:, 4:]))
@@ -223,7 +236,7 @@ def test_real_scans_lose_most_false_matches(run_example):
     }
     pruned = set(example.fused.pruned)
     assert len(pruned & false) > 0.8 * max(len(pruned), len(false))
-    assert example.printed in (ROOT / "examples/README.md").read_text(encoding="utf-8")
+    assert example.printed in PAGE.read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("content", [None, "0 1 55\n1 0 0", "scan,pose", ""])
@@ -231,14 +244,14 @@ def test_the_example_of_scans_refuses_a_bad_file_in_one_line(run_example, tmp_pa
     if content is not None:
         (tmp_path / "bad.log").write_text(content, encoding="utf-8")
     with pytest.raises(SystemExit, match=r"^[^\n]*bad\.log[^\n]*$"):
-        run_example("09_map_real_scans.py", "bad.log", "bad.log")
+        run_example("robots/map_real_scans.py", "bad.log", "bad.log")
 
 
 @pytest.mark.slow
 def test_the_aircraft_certify_a_point_among_the_honest_ones(run_example):
     if not list(distributions(name="traffic")):
         pytest.skip("the tracks need `pip install --no-deps traffic==2.13`")
-    example = run_example("10_replay_real_tracks.py")
+    example = run_example("robots/replay_real_tracks.py")
     answer, result = example.answer, example.result
     honest = np.array([answer.stated[agent].coordinates for agent in result.honest])
     assert np.all((honest.min(axis=0) <= answer.value) & (answer.value <= honest.max(axis=0)))
@@ -248,11 +261,11 @@ def test_the_aircraft_certify_a_point_among_the_honest_ones(run_example):
     start = example.places[0]
     pairs = itertools.combinations(range(len(start)), 2)
     assert set(result.links) >= {(i, j) for i, j in pairs if math.dist(start[i], start[j]) < 120}
-    assert example.printed in (ROOT / "examples/README.md").read_text(encoding="utf-8")
+    assert example.printed in PAGE.read_text(encoding="utf-8")
 
 
 def test_the_core_prints_the_figures_of_quantum_mechanics(run_example):
-    printed = run_example("11_use_the_core.py").printed
+    printed = run_example("core/compute_with_density_matrices.py").printed
     spectrum = np.linalg.eigvalsh([[0.75, 0.3], [0.3, 0.25]])  # of the state `tilted`
     assert read_numbers(printed, "up and down:") == [0.5, 0.5]
     for kappa in (1, 2, 4):
@@ -264,11 +277,11 @@ def test_the_core_prints_the_figures_of_quantum_mechanics(run_example):
 
 @pytest.mark.slow
 def test_the_exported_module_finds_the_eigenvalues_of_a_noisy_bell_state(run_example):
-    *files, _ = run_example("12_export_verilog.py").printed.splitlines()
+    *files, _ = run_example("core/export_the_eigensolver.py").printed.splitlines()
     assert all(Path(file).stat().st_size for file in files)
     if shutil.which("iverilog") is None:
         pytest.skip("iverilog is not on PATH (Debian: apt-get install iverilog)")
-    bench = EXAMPLES / "verilog/eigensolver_tb.v"
+    bench = EXAMPLES / "core/verilog/eigensolver_tb.v"
     run_command("iverilog", "-g2005", "-o", "bell", bench, "build/solver/solver.v")
     eigenvalues = re.findall(r"eigenvalue \d: (\S+)", run_command("vvp", "bell"))
     assert eigenvalues == ["0.0500", "0.0500", "0.0500", "0.8500"]  # 0.2/4, and 0.8 more
@@ -276,7 +289,7 @@ def test_the_exported_module_finds_the_eigenvalues_of_a_noisy_bell_state(run_exa
 
 @pytest.mark.slow
 def test_rounds_follows_the_majority_and_convicts_both_turncoats():
-    printed = run_plugin_example("13_rounds.py")
+    printed = run_plugin_example("older/choose_by_rounds.py")
     assert read_numbers(printed, "chose outcome") == [0]
     assert re.findall(r"[1-8] of 8 honest agents .* agent (\d)", printed) == ["3", "8"]
 
@@ -306,18 +319,26 @@ def list_imports(source):
             yield node.module
 
 
-def test_examples_import_by_todays_paths_and_only_that_of_rounds_imports_legacy():
-    sources = {path.name: path.read_text(encoding="utf-8") for path in EXAMPLES.rglob("*.py")}
-    sources["notebook"] = "\n".join("".join(cell["source"]) for cell in CELLS)
-    for name, source in sources.items():
+def test_examples_import_by_todays_paths_and_only_the_older_ones_import_legacy():
+    sources = {path: path.read_text(encoding="utf-8") for path in SOURCES}
+    sources[EXAMPLES / "robots/plot_poses.ipynb"] = "\n".join(
+        "".join(cell["source"]) for cell in CELLS
+    )
+    for file, source in sources.items():
         for module in (module for module in list_imports(source) if module.startswith("tmesh")):
             top = {"tmesh_hw": "hw", "tmesh_sim": "sim"}.get(module.partition(".")[0], "sw")
             path = ROOT.joinpath(top, *module.split("."))
             assert (path / "__init__.py").exists() or path.with_suffix(".py").exists(), module
-            assert "legacy" not in module or name == "13_rounds.py", (name, module)
+            assert "legacy" not in module or file.parent.name == "older", (file, module)
 
 
-@pytest.mark.parametrize("name", ["drones.toml", "triangle.toml"])
+def test_the_examples_of_the_core_and_the_protocol_open_no_older_device():
+    present = [path for path in SOURCES if path.parent.name in ("core", "protocol")]
+    assert present
+    assert not [path for path in present if "open_device" in path.read_text(encoding="utf-8")]
+
+
+@pytest.mark.parametrize("name", ["protocol/drones.toml", "protocol/triangle.toml"])
 def test_a_scenario_file_gives_each_honest_drone_its_true_frame(name):
     result = tmesh.run(tmesh.Scenario.load(EXAMPLES / name).varied(device="model"), seed=0)
     frames, bodies, first = result.answers[0].value, result.bodies, result.honest[0]
@@ -326,20 +347,23 @@ def test_a_scenario_file_gives_each_honest_drone_its_true_frame(name):
         assert math.degrees(error.magnitude()) < 4  # twice the noise of one link
 
 
-def test_each_program_has_a_test_and_a_row_in_the_readme():
-    tests = "".join(path.read_text(encoding="utf-8") for path in Path(__file__).parent.glob("*.py"))
+def test_each_program_has_a_test_and_one_row_in_the_readme():
+    files = Path(__file__).parent.glob("test_*.py")
+    tests = "".join(path.read_text("utf-8") for path in files if "released" not in path.name)
     readme = (EXAMPLES / "README.md").read_text(encoding="utf-8")
-    for program in EXAMPLES.glob("*.py"):
-        assert f'"{program.name}"' in tests
-        assert f"]({program.name})" in readme
+    programs = [path.relative_to(EXAMPLES) for path in SOURCES if path.parent.name != "flight"]
+    assert {program.parent.name for program in programs} == {"core", "protocol", "robots", "older"}
+    for program in programs:
+        assert f'"{program}"' in tests
+        assert readme.count(f"]({program})") == 1
     assert all((EXAMPLES / link).exists() for link in re.findall(r"\]\(([^)#]+)\)", readme))
 
 
 @pytest.mark.slow
 def test_only_interference_lets_five_qubits_decide(run_example):
-    example = run_example("23_interfere_in_hyperedges.py")
-    assert example.device.name == "verilator"
-    assert "calls left to the host: 0" in example.printed
+    example = run_example("core/interfere_in_hyperedges.py")
+    assert example.device == "verilator"
+    assert read_numbers(example.printed, "cycles of the core:")[0] > 0
     assert "mixing alone: undecided" in example.printed
     conserved = entropy(np.linalg.eigvalsh(example.start.mean(axis=0)))
     assert example.entropies["mixing alone"] == pytest.approx(conserved, abs=1e-3)
@@ -350,7 +374,7 @@ def test_only_interference_lets_five_qubits_decide(run_example):
 
 def test_heat_spreads_along_the_chain_as_by_diffusion(run_example):
     """A partial swap of two diagonal states moves sin² of its angle of their difference."""
-    example = run_example("19_evolve_pairs.py")
+    example = run_example("core/spread_heat_along_a_chain.py")
     excited = example.states[:, 1, 1].copy()
     for i, j in example.pairs * 300:
         excited[[i, j]] += np.sin(example.ANGLE) ** 2 * (excited[[j, i]] - excited[[i, j]])
@@ -360,7 +384,7 @@ def test_heat_spreads_along_the_chain_as_by_diffusion(run_example):
 
 @pytest.mark.slow
 def test_the_simulated_core_finds_the_frames_and_the_false_links(run_example):
-    example = run_example("20_find_frames.py")
+    example = run_example("protocol/find_frames.py")
     assert example.found.granted.mean() > 0.97
     assert example.errors.max() < 4
     assert np.mean(example.found.kept == example.is_false) < 0.01
@@ -369,7 +393,7 @@ def test_the_simulated_core_finds_the_frames_and_the_false_links(run_example):
 
 @pytest.mark.slow
 def test_music_on_the_verilated_solver_finds_both_sources(run_example):
-    example = run_example("22_find_directions.py")
+    example = run_example("core/find_directions.py")
     for directions in example.directions.values():
         assert directions == pytest.approx(example.SOURCES, abs=0.2)
     # The noise space turns by at most the input's rounding and the residuals, over the gap.
@@ -382,7 +406,7 @@ def test_music_on_the_verilated_solver_finds_both_sources(run_example):
 
 @pytest.mark.slow
 def test_the_teams_glue_despite_a_damaged_certificate(run_example):
-    example = run_example("21_glue_teams.py")
+    example = run_example("protocol/glue_teams.py")
     offsets = example.result.truth.inv() * example.glued.frames
     assert np.degrees((offsets * offsets.mean().inv()).magnitude()).max() < 3
     assert list(example.damaged.rejected) == [0]

@@ -27,7 +27,7 @@ RATE = 50
 @pytest.fixture
 def mission(monkeypatch: pytest.MonkeyPatch) -> ModuleType:
     pytest.importorskip("mujoco", reason="`make robots` installs MuJoCo")
-    monkeypatch.syspath_prepend(EXAMPLES)
+    monkeypatch.syspath_prepend(EXAMPLES / "robots")
     return importlib.import_module("flight.mission")
 
 
@@ -83,7 +83,7 @@ def test_real_nodes_hold_the_formation_despite_the_liar_and_the_kill(
     monkeypatch.setattr(mission, "fly", watch_flight)
     options = ["--seed=1", f"--port={find_free_ports(7)}", f"--animation={path}"]
     monkeypatch.setattr(sys, "argv", ["flight", *options])
-    runpy.run_path(str(EXAMPLES / "08_fly_by_ranges.py"), run_name="__main__")
+    runpy.run_path(str(EXAMPLES / "robots/fly_by_ranges.py"), run_name="__main__")
     [(track, statuses)] = flights
     assert statuses == [None, None, -signal.SIGKILL, None, None, None, None]
     assert measure_miss(track) < 0.5
@@ -144,7 +144,7 @@ def test_the_simulated_radios_err_as_those_of_turku() -> None:
     groups = [*six.groupby(["node1", "node2"]), *seven.groupby(["a", "b"])]
     recorded = describe_errors([group["error"].to_numpy() for _, group in groups])
 
-    radios = runpy.run_path(str(EXAMPLES / "flight/radios.py"))["Radios"]
+    radios = runpy.run_path(str(EXAMPLES / "robots/flight/radios.py"))["Radios"]
     swarm = radios(80, np.random.default_rng(0))
     errors = np.array([swarm.draw_errors()[np.triu_indices(80, 1)] for _ in range(600)])
     assert describe_errors(list(errors.T)) == pytest.approx(recorded, rel=0.2)

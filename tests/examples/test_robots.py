@@ -19,7 +19,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 
 def test_the_ros_example_prints_the_true_pad() -> None:
     pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
-    path = EXAMPLES / "07_connect_ros2.py"
+    path = EXAMPLES / "robots/connect_ros2.py"
     options = [f"--port={find_free_ports(4)}", f"--domain={find_free_domain()}"]
     command = [sys.executable, "-W", "error", path, *options]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)

@@ -18,11 +18,11 @@ states[45:55] = np.diag([0.0, 1.0])  # ten excited qubits in the middle
 
 figure = Figure(layout="constrained")
 axes = figure.subplots(subplot_kw={"xlabel": "qubit", "ylabel": "probability of |1⟩"})
-name = sys.argv[1] if len(sys.argv) > 1 else "model"  # or verilator, or udp:192.168.1.50
-with tmesh.open_device(name, "ecpix5-tensor") as device:
+device = sys.argv[1] if len(sys.argv) > 1 else "model"  # or verilator, or udp:192.168.1.50
+with tmesh.open_core(device) as core:
     for repeats in (0, 30, 300):
-        evolved = device.evolve_pairs(u, states, pairs, repeats)
-        excited, entropy = evolved[:, 1, 1].real, device.entropy(evolved).sum()
+        evolved = core.evolve_pairs(u, states, pairs, repeats)
+        excited, entropy = evolved[:, 1, 1].real, core.entropy(evolved).sum()
         print(f"{repeats:3} repeats: peak {excited.max():.3f}, entropy {entropy:.1f} nat")
         axes.plot(excited, label=f"{repeats} repeats")
 axes.legend()
