@@ -1,6 +1,7 @@
 """The ledger's rules: transfers that spend earlier outputs, decided in blocks. It does no I/O.
 
-Read the modules in this order. docs/ledger.md has the promises and the formats.
+Read the modules in this order. docs/ledger.md has the promises, and docs/formats/ledger.md the
+formats.
 
 1. `transfers`: what a transfer is, and how its owners sign it.
 2. `validity`: when it may commit, and `refusals`: the causes for which it may not.
