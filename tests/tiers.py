@@ -26,6 +26,7 @@ COMMISSION = (
     "sw/core/numeric",
     "sw/core/isa",
     "sw/core/tensor",
+    "sw/core/devices/test_core.py",
     # The protocol
     "sw/fusion/transactions",
     "sw/cli/test_run_transaction.py",

@@ -13,6 +13,7 @@ from tmesh.support.lazy import import_on_demand
 if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
     from tmesh.core.devices import Device, DeviceInfo, open_device
+    from tmesh.core.devices.front_door import Core, open_core
     from tmesh.core.numeric.states import bloch, density
     from tmesh.core.tensor.joint.gates import plan_interference
     from tmesh.fusion import (
@@ -46,6 +47,7 @@ __all__ = [
     "Attitude",
     "Choice",
     "Client",
+    "Core",
     "CoreConfig",
     "Device",
     "DeviceInfo",
@@ -74,6 +76,7 @@ __all__ = [
     "fuse",
     "glue",
     "merge",
+    "open_core",
     "open_device",
     "plan_interference",
     "run",

@@ -13,6 +13,7 @@ from tmesh.cli.options import (
     JsonPath,
     console,
     note_older_engine,
+    note_older_frames,
     print_file_notes,
     write_json,
 )
@@ -431,7 +432,10 @@ def fuse(
         time = questions[drawn].group["time"]
         _remark(remarks, [f"--picture draws the instant {time}; --where time=... picks another"])
     advice = [convention] if convention else adviser.advise()
-    _note_older_fusion(kind, used, device, config)
+    if kind == "frames" and used.arithmetic == 4 and arithmetic is None:
+        note_older_frames("give --arithmetic 5")
+    else:
+        _note_older_fusion(kind, used, device, config)
     document = {"kind": kind, "components": components, "notes": remarks, "advice": advice}
     write_json(json_path, document | {"results": records})
     if output is not None:

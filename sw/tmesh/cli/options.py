@@ -81,6 +81,13 @@ def note_older_engine(config: "CoreConfig", device: str, remedy: str) -> bool:
     return bool(design)
 
 
+def note_older_frames(remedy: str) -> None:
+    """Say on standard error that a default has chosen arithmetic 4 for frames."""
+    from tmesh.core.tiers import OLDER_FRAMES
+
+    notes.out(f"tmesh: {OLDER_FRAMES}. For the present one, {remedy}")
+
+
 def note_rounds_scenario() -> None:
     """Say on standard error that a scenario runs the older protocol."""
     notes.out(
@@ -97,9 +104,14 @@ def note_older_scenario(scenario: "Scenario", form: str) -> bool:
     from tmesh.core.config import core_config
     from tmesh.core.tiers import PRESENT_ARITHMETIC, PRESENT_CONFIG
     from tmesh.fusion import KINDS
+    from tmesh.simulation.swarm.runner import defaults_to_older_frames
 
     if scenario.question is None:
         note_rounds_scenario()
+        return True
+    if defaults_to_older_frames(scenario):
+        engine = scenario.config if core_config(scenario.config).tensor_interval else PRESENT_CONFIG
+        note_older_frames(form.format(config=engine, arithmetic=PRESENT_ARITHMETIC))
         return True
     core = scenario.choose_core()
     if core is None or not scenario.uses_engine:  # a board tells its own when it is opened

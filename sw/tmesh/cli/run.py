@@ -251,9 +251,11 @@ def _simulate(
             return stopped()
 
         result = swarm.run(scenario, opened, seed, progress)
-    if not scenario.runs_rounds and scenario.uses_engine and is_board(scenario.device):
-        note_older_engine(opened.config, scenario.device, NEW_BITSTREAM)
-    elif scenario.question is not None:
+    uses_board = not scenario.runs_rounds and scenario.uses_engine and is_board(scenario.device)
+    has_older_board = uses_board and note_older_engine(
+        opened.config, scenario.device, NEW_BITSTREAM
+    )
+    if scenario.question is not None and not has_older_board:
         note_older_scenario(scenario, "give --config {config} --arithmetic {arithmetic}")
     message = f"these are the results after {result.seconds:.1f} simulated seconds"
     return result, Interrupted(message) if stopped() else None

@@ -1,4 +1,7 @@
-"""Tells the present designs from those of the application, and from older ones."""
+"""Tells the present designs from older ones, and warns once if a default is not the present one.
+
+Python prints these warnings on standard error, unless the program has set up logging.
+"""
 
 import functools
 import logging
@@ -12,11 +15,19 @@ Tier = Literal["present", "application", "older"]
 PRESENT_CONFIG = "ulx3s-25f-tensor"
 PRESENT_ARITHMETIC = 5
 
+OLDER_FRAMES = "these frames have the older arithmetic 4"
+
 #: The arithmetic of poses. Those of the tensor engines follow it.
 _POSE_ARITHMETIC = 3
 
 log = logging.getLogger("tmesh.tiers")
-log.addHandler(logging.NullHandler())  # a program that sets up no logging keeps its output
+
+#: Why the host computes a call, for each key of `Device.fallbacks`.
+FALLBACK_CAUSES = {
+    "unsupported": "the engine lacks a command",
+    "capacity": "the engine lacks the room, or a number overflows",
+    "eigenvalues": "the engine has no eigensolver",
+}
 
 
 def find_tier(config: CoreConfig) -> Tier:
@@ -46,15 +57,25 @@ def describe_older_design(config: CoreConfig, device: str = "") -> str:
 def log_older_design(config: CoreConfig, device: str) -> None:
     """Log a warning if a device has an older design, once for each design and process."""
     if design := describe_older_design(config, device):
-        _log_once(design)
+        _log_once(
+            f"this is {design}. For the present one, use tmesh.open_core(), or give the "
+            f"configuration {PRESENT_CONFIG} and the arithmetic {PRESENT_ARITHMETIC}"
+        )
+
+
+def log_older_frames() -> None:
+    """Log a warning, once for each process, that a default has chosen arithmetic 4 for frames."""
+    _log_once(f"{OLDER_FRAMES}. For the present one, give the arithmetic {PRESENT_ARITHMETIC}")
+
+
+def log_fallback(device: str, cause: str) -> None:
+    """Log a warning, once for each device and cause, that the host computes a call."""
+    _log_once(
+        f"the host computes some calls in place of {device}, with the same bits, "
+        f"since {FALLBACK_CAUSES[cause]}"
+    )
 
 
 @functools.cache
-def _log_once(design: str) -> None:
-    log.warning(
-        "this is %s; for the present one, choose the configuration %s, and for a swarm "
-        "the arithmetic %d",
-        design,
-        PRESENT_CONFIG,
-        PRESENT_ARITHMETIC,
-    )
+def _log_once(message: str) -> None:
+    log.warning("tmesh: %s", message)

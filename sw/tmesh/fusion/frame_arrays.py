@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
     from tmesh.core.devices import TensorCore
+    from tmesh.core.devices.front_door import Core
 
 #: The default of a field that the calls and pickles of 0.8.0 lack.
 _DERIVED: Any = None
@@ -80,7 +81,7 @@ def find_frames(
     rotations: "Rotation | npt.ArrayLike",
     weights: "npt.ArrayLike | None" = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
-    device: "TensorCore | str | None" = None,
+    device: "Core | TensorCore | str | None" = None,
     *,
     resilience: int | None = None,
     trusted: "npt.ArrayLike | None" = None,
@@ -105,7 +106,7 @@ def find_frames(
     tolerance_degrees
         The angle by which a true link may miss; about four times its root mean square error.
     device
-        An open device, which stays open, or the name of one; ``model`` by default.
+        An open core or device, which stays open, or the name of a device; ``model`` by default.
     resilience
         The number f of faults to withstand: lying agents, or single false links. Two agents then
         share a part only if f + 1 disjoint paths of kept links join them. With at most f faults,
@@ -174,10 +175,12 @@ def find_frames(
 
 
 @contextlib.contextmanager
-def open_engine(device: "TensorCore | str | None") -> Iterator["TensorCore"]:
+def open_engine(device: "Core | TensorCore | str | None") -> Iterator["TensorCore"]:
     """Yield a device that can find frames. An open one stays open, and None means ``model``."""
     from tmesh.core.devices import TensorCore, is_board, open_device
+    from tmesh.core.devices.front_door import unwrap_core
 
+    device = unwrap_core(device)
     if device is None:
         if not hasattr(_models, "device"):
             _models.device = open_device("model", ENGINE)

@@ -5,6 +5,7 @@ from collections.abc import Mapping, MutableMapping
 from typing import TYPE_CHECKING, Any, ForwardRef, TypeAlias
 
 from tmesh.core.config import core_config
+from tmesh.core.tiers import PRESENT_CONFIG
 from tmesh.fusion.attitude import Attitude, AttitudeKind
 from tmesh.fusion.blocks.kind import BlockEvidence, BlockKind
 from tmesh.fusion.choice import Choice, ChoiceKind
@@ -19,6 +20,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
+    from tmesh.core.devices.front_door import Core
 
     _PoseEvidence: TypeAlias = plugs.Trail | plugs.TrailReport | plugs.Sightings
 else:
@@ -129,7 +131,7 @@ def match_arithmetic(device: "TensorCore", version: int) -> int | None:
     return version if device.config.has_arithmetic(version) else None
 
 
-def check_device(kind: str, device: "TensorCore") -> None:
+def check_device(kind: str, device: "Core | TensorCore") -> None:
     """Check that `device` can run the collapse of the kind named `kind`.
 
     Raises
@@ -140,6 +142,9 @@ def check_device(kind: str, device: "TensorCore") -> None:
     InvalidInput
         If no kind has this name.
     """
+    from tmesh.core.devices.front_door import unwrap_core
+
+    device = unwrap_core(device)
     opcodes = KINDS[checks.choice("kind", kind, list(KINDS))].opcodes
     if not has_arithmetic(KINDS[kind], device):
         raise NotSupported(
@@ -153,6 +158,6 @@ def check_device(kind: str, device: "TensorCore") -> None:
         )
     if missing := [opcode.name for opcode in opcodes if not device.has_command(opcode)]:
         raise NotSupported(
-            f"the kind {kind} needs an exact core with matrices and eigenvectors, such as the "
-            f"default model; this {device.name} device lacks {', '.join(missing)}"
+            f"the kind {kind} needs an exact core with matrices and eigenvectors, such as "
+            f"{PRESENT_CONFIG}; this {device.name} device lacks {', '.join(missing)}"
         )

@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
+from tmesh.core.tiers import log_older_frames
 from tmesh.fusion.frame_review import correct_frames, describe_check, explain_frames
 from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device, match_arithmetic
@@ -18,6 +19,7 @@ from tmesh.support.progress import report_stage
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
+    from tmesh.core.devices.front_door import Core
 
 log = logging.getLogger("tmesh.fusion")
 
@@ -25,7 +27,7 @@ log = logging.getLogger("tmesh.fusion")
 def fuse(
     evidence: Sequence[Evidence | None],
     faults: int | None = None,
-    device: "TensorCore | str | None" = None,
+    device: "Core | TensorCore | str | None" = None,
     *,
     config: str | CoreConfig | None = None,
     trace: bool = False,
@@ -41,7 +43,7 @@ def fuse(
     faults
         The number of liars to tolerate, below n; ⌊(n − 1)/3⌋ by default.
     device
-        An open device, which stays open, or the name of one; ``model`` by default.
+        An open core or device, which stays open, or the name of a device; ``model`` by default.
     config
         The core's configuration, as in `tmesh.open_device`; not allowed with an open device. It
         selects the version of the core's arithmetic, which affects the result's exact bits. For
@@ -74,7 +76,9 @@ def fuse(
     'east'
     """
     from tmesh.core.devices import TensorCore, open_device, open_idle_device
+    from tmesh.core.devices.front_door import unwrap_core
 
+    device = unwrap_core(device)
     entries = checks.items("evidence", evidence)
     if not entries:
         raise InvalidInput("evidence must have one entry for each agent, but is empty")
@@ -109,6 +113,8 @@ def fuse(
             return plugs.track_privately(collapse, frozenset(reports), previous)
         if kind == "frames" and device.config.arithmetic < 4:
             report_stage(f"arithmetic {device.config.arithmetic}", 0)
+        if kind == "frames" and arithmetic is None and device.config.arithmetic == 4:
+            log_older_frames()
         fused = collapse(checkpoint)
     if fused.kind != "frames":
         return fused

@@ -22,6 +22,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
+    from tmesh.core.devices.front_door import Core
 
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
 #: another version in `tmesh.core.config.ARITHMETICS`. A collapse takes that of its device.
@@ -106,7 +107,7 @@ def collapse(
     reports: Mapping[int, bytes],
     agents: int,
     faults: int,
-    device: "TensorCore",
+    device: "Core | TensorCore",
     *,
     trace: bool = False,
     checkpoint: bytes | None = None,
@@ -149,6 +150,9 @@ def collapse(
     InvalidInput
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
+    from tmesh.core.devices.front_door import unwrap_core
+
+    device = unwrap_core(device)
     agents, faults = check_swarm(agents, faults)
     decoded = _decode_reports(reports, agents)
     members = reports.members if isinstance(reports, TeamReports) else 0
@@ -184,7 +188,7 @@ def collapse_decoded(
         from tmesh.core.devices import open_device
 
         is_replaced = device.name != "model"
-        device.fallbacks["unsupported"] += 1
+        device._leave_to_host("unsupported")
         device = open_device("model", kind.config or ENGINE)
     check_device(name, device)
     core = CountingCore(device, None if kind.config else arithmetic)

@@ -9,6 +9,7 @@ from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.consensus.teams.gluing import AnyCertificate, RoundGluer
 from tmesh.core.config import core_config
 from tmesh.core.devices import TensorCore
+from tmesh.core.devices.front_door import Core
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_arrays import open_engine
@@ -32,7 +33,7 @@ def glue(
     resource: str | None = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
     resilience: int = 0,
-    device: TensorCore | str | None = None,
+    device: Core | TensorCore | str | None = None,
     release: str | None = None,
 ) -> GluedFrames:
     """Verify the certificates of one round of teams, and glue their frames.
@@ -59,7 +60,7 @@ def glue(
         many disjoint chains of teams join them. Their frames can still err by one tolerance for
         each overlap of a true chain. With 0, the defence is a best effort; see `cut_teams`.
     device
-        An open tensor engine, which stays open, or the name of one; ``model`` by default.
+        An open core or tensor engine, which stays open, or a device's name; ``model`` by default.
     release
         "0.10" or "0.11", for the result and the digest of that release, with its faults.
 

@@ -143,22 +143,50 @@ def test_a_named_older_board_is_announced_before_its_build(monkeypatch, capsys):
     assert list_notices(capsys, "bitstream ulx3s-25f-trail") == []
 
 
-def test_the_library_logs_an_older_engine_once_and_only_if_logging_is_set_up():
-    program = """
-import logging, tmesh
-tmesh.open_device("model", "narrow")
-logging.basicConfig()
+def test_a_default_of_arithmetic_4_gets_the_options_of_arithmetic_5(capsys):
+    command = "run gossip --device model"
+    (notice,) = list_notices(capsys, command)
+    assert "the older arithmetic 4" in notice
+    assert list_notices(capsys, f"{command} {notice.partition(' give ')[2]}") == []
+    assert list_notices(capsys, f"{command} --arithmetic 4") == []
+
+
+def list_program_notices(program):
+    words = [sys.executable, "-c", f"import logging, tmesh\n{program}"]
+    return subprocess.run(words, capture_output=True, text=True, check=True).stderr.splitlines()
+
+
+def test_a_program_hears_of_an_older_engine_once_unless_it_silences_the_logger():
+    (line,) = list_program_notices("""
 for config in None, None, "ulx3s-25f-tensor", "ecpix5-map":
     tmesh.open_device("model", config)
-"""
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
-    (line,) = done.stderr.splitlines()
+tmesh.open_core()
+logging.getLogger("tmesh.tiers").setLevel("ERROR")
+tmesh.open_device("model", "narrow")
+""")
     assert "older engine 'default'" in line
-    assert "ulx3s-25f-tensor" in line
+    assert "tmesh.open_core()" in line
+
+
+def test_a_command_tells_of_an_older_engine_in_one_line():
+    command = ["fuse", str(ROOT / "examples/protocol/headings.csv")]
+    lines = list_program_notices(f"from tmesh.cli import main; main({command})")
+    assert len([line for line in lines if "older" in line]) == 1
+
+
+@pytest.mark.slow
+def test_a_program_hears_once_that_the_host_computes_a_call():
+    (line,) = list_program_notices("""
+import numpy
+device = tmesh.open_device("verilator", "ulx3s-25f-tensor")
+for size in 4, 3, 5:
+    device.eigvalsh(numpy.eye(size))
+""")
+    assert "the host computes some calls in place of verilator" in line
 
 
 def test_the_manual_gives_each_configuration_its_tier():
-    page = (ROOT / "docs/boards.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/hardware/configurations.md").read_text(encoding="utf-8")
     rows = re.findall(r"(?m)^\| (present|application|older) \| (.*?) \|", page)
     stated = {name: tier for tier, names in rows for name in re.findall("`(.*?)`", names)}
     assert stated == {name: find_tier(config) for name, config in CONFIGS.items()}

@@ -26,7 +26,7 @@ __all__ = [
 ]
 
 #: The seconds for which a board may be silent, by default.
-_TIMEOUT = 5.0
+TIMEOUT = 5.0
 
 
 class _Constructors(UserDict[str, Any]):
@@ -84,9 +84,9 @@ def open_device(
     config: str | CoreConfig | None = None,
     *,
     trace: str | Path | None = None,
-    timeout: float = _TIMEOUT,
+    timeout: float = TIMEOUT,
 ) -> Device:
-    """Open a device by name. Close it after use, or use it as a context manager.
+    """Open any design, older ones too. New programs should use `tmesh.open_core`.
 
     ``reference`` computes in floating point, and ``model`` in the core's exact integers.
     ``verilator`` simulates the gateware. ``netlist`` simulates it after synthesis for an ECP5 FPGA,
@@ -95,30 +95,33 @@ def open_device(
 
     `config` is the core's configuration, or its name. If omitted, a board tells its own, and the
     other devices take ``default``, an older engine. The tensor engines are ``ulx3s-25f-tensor``
-    and ``ecpix5-tensor``. The logger ``tmesh.tiers`` warns of an older one. `trace` is the path of
-    a waveform file to write, .vcd or .fst; only ``verilator`` supports it. A board may be silent
-    for `timeout` seconds.
+    and ``ecpix5-tensor``. `trace` is the path of a waveform file to write, .vcd or .fst; only
+    ``verilator`` supports it. A board may be silent for `timeout` seconds.
+
+    Close the device after use, or use it as a context manager. The logger ``tmesh.tiers`` warns
+    once of an older engine, and once of calls that the host computes in the device's place.
 
     Raises ``ValueError`` for an unknown device or configuration, or for a `trace` that is invalid
     or not supported. Raises `LinkError` if no board answers.
     """
-    if not isinstance(trace, str | PathLike | None):
-        raise InvalidInput(f"trace must be a path, not {trace!r}")
-    if device_name(name) != "verilator" and trace is not None:
-        raise InvalidInput(f"trace: device {name} has no waveform")
-    device = _create_device(name, config, trace, timeout)
+    device = create_device(name, config, trace, timeout)
     log_older_design(device.config, name)
     return device
 
 
 def open_idle_device(name: str, config: str | CoreConfig | None) -> Device:
     """Open a device for a call that sends it no command, and so warn of no older engine."""
-    return _create_device(device_name(name), config, None, _TIMEOUT)
+    return create_device(name, config, None, TIMEOUT)
 
 
-def _create_device(
+def create_device(
     name: str, config: str | CoreConfig | None, trace: str | Path | None, timeout: float
 ) -> Device:
+    """Check the arguments of `open_device`, and open the device without a notice."""
+    if not isinstance(trace, str | PathLike | None):
+        raise InvalidInput(f"trace must be a path, not {trace!r}")
+    if device_name(name) != "verilator" and trace is not None:
+        raise InvalidInput(f"trace: device {name} has no waveform")
     kind, _, path = name.partition(":")
     if is_board(name):
         from tmesh.core.devices.link import PynqDevice, SerialDevice, UdpDevice

@@ -29,6 +29,7 @@ from tmesh.core.tensor.loop_operands import check_request
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
 from tmesh.core.tensor.plans import SweepPlan
+from tmesh.core.tiers import FALLBACK_CAUSES, log_fallback
 from tmesh.support import older, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -52,6 +53,8 @@ class TensorCore:
     name: str
     #: The results so far, matrices or Bloch vectors, that overflowed and were clipped.
     saturations = 0
+    #: Whether a tensor call raises if the engine cannot compute it. `tmesh.Core` sets this.
+    _refuses_fallbacks = False
 
     def __init__(self, config: str | CoreConfig = "default") -> None:
         self.config = core_config(config)
@@ -134,7 +137,7 @@ class TensorCore:
         evolve = functools.partial(self.run_command, Opcode.EVOLVE)
         before = self.saturations
         states, saturations = run_colours(
-            evolve, states, links, couplings, self.config.f, self._count_fallback
+            evolve, states, links, couplings, self.config.f, self._leave_to_host
         )
         self.saturations = before + saturations  # `run_command` has counted only its own
         return states
@@ -313,7 +316,23 @@ class TensorCore:
         return self._drivers
 
     def _count_fallback(self, cause: str) -> None:
+        """Count a call that the host computes in the device's place, and tell the user once."""
         self.fallbacks[cause] += 1
+        if self.name not in ("model", "reference"):  # these are the host
+            log_fallback(self.name, cause)
+
+    def _leave_to_host(self, cause: str) -> None:
+        """Count the fallback of a tensor call, or refuse it."""
+        if not self._refuses_fallbacks:
+            return self._count_fallback(cause)
+        reason = FALLBACK_CAUSES[cause]
+        if cause == "capacity":
+            states, operators = self.config.tensor_states, self.config.tensor_operators
+            reason += f" (it holds {states:,} states and {operators:,} different operators)"
+        raise NotSupported(
+            f"{self.name} cannot compute this call, since {reason}; "
+            "tmesh.open_device would leave it to the host"
+        )
 
 
 _UNWRAPPED = TensorCore.run_relax  # a program may patch the class too

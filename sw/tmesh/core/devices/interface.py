@@ -331,8 +331,8 @@ class Device(TensorCore, ResidentStates, abc.ABC):
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
-        n is 2 to 8, and ‖X‖₂ must be below 2. An engine solves the sizes 2 and 4. Its host solves
-        the others, and counts each such call in `fallbacks`.
+        ‖X‖₂ must be below 2. An engine solves the sizes 2 and 4. A `Device` leaves the other sizes
+        up to 8 to the host, and a `Core` refuses them.
         """
         matrices = self._read_hermitian(x, *sized_jacobi.SIZES)
         return self._matrices.eigvalsh(matrices).reshape(matrices.array.shape[:-1])
@@ -340,7 +340,7 @@ class Device(TensorCore, ResidentStates, abc.ABC):
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
-        n is 2 to 8, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
+        Sizes and norms are those of `eigvalsh`. The eigenvalues (..., n) ascend. The
         eigenvectors are the columns of the second result (..., n, n), as in NumPy, and their phases
         are arbitrary.
         """
@@ -349,9 +349,9 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         return values.reshape(shape[:-1]), vectors.reshape(shape)
 
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
-        """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 to 8.
+        """Return the von Neumann entropy in nats of density matrices (..., n, n).
 
-        Divide it by ln 2 to get bits, which Qiskit returns by default.
+        The sizes are those of `eigvalsh`. Divide by ln 2 to get bits, which are Qiskit's default.
 
         With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
         diagonal holds the probabilities of a measurement in the standard basis.

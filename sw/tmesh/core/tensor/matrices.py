@@ -129,6 +129,11 @@ class FixedMatrices:
         if is_native and not self._device.has_command(opcode):
             x.check()  # a bad operand is named first
             refuse_command(opcode, self._device.config)
+        if not is_native and self._device._refuses_fallbacks:  # `model` refuses what a chip would
+            raise NotSupported(
+                f"x: the engine solves the sizes 2 and 4, not {x.order}; "
+                "tmesh.open_device would leave it to the host"
+            )
         if not diagonal and (spectra := self._solve_few(x, vectors, entropy)):
             return spectra
         batch = TriangleBatch(x, self._choose_rounding(opcode, x.rows), diagonal)
@@ -147,7 +152,7 @@ class FixedMatrices:
 
     def _run_pairs(self, *work: Any) -> tuple[IntArray, int, int]:
         if not self._device.has_command(Opcode.EVOLVE):
-            self._device.fallbacks["unsupported"] += 1
+            self._device._leave_to_host("unsupported")
             return TunedTensor(self._device.config).run_pairs(*work)
         evolve = functools.partial(self._device.run_command, Opcode.EVOLVE)
         return self._unit.run_pairs(*work) or run_pairs(evolve, *work)

@@ -4,6 +4,8 @@ from collections.abc import Callable
 from typing import Any
 
 from tmesh.core.devices import Device, open_device, open_idle_device
+from tmesh.core.devices.front_door import Core, unwrap_core
+from tmesh.core.tiers import log_older_frames
 from tmesh.simulation.swarm.limits import check_message_limits
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.support import checks
@@ -13,7 +15,7 @@ from tmesh.support.garbage import collect_seldom
 
 def run(
     scenario: Scenario,
-    device: Device | None = None,
+    device: Core | Device | None = None,
     seed: int = 0,
     progress: Callable[[dict[str, float]], object] | None = None,
 ) -> Any:
@@ -35,6 +37,7 @@ def run(
     seed = checks.seed("seed", seed)
     if not isinstance(scenario, Scenario):
         raise InvalidInput(f"scenario must be a Scenario, not {type(scenario).__name__}")
+    device = unwrap_core(device)
     if not isinstance(device, Device | None):
         raise InvalidInput(f"device must be an open device, not {type(device).__name__}")
     check_message_limits(scenario)
@@ -42,5 +45,14 @@ def run(
         open_named = open_device if scenario.uses_engine else open_idle_device
         with open_named(scenario.device, scenario.choose_core()) as opened:
             return run(scenario, opened, seed, progress)
+    scenario = scenario.follow_core(device.config)
+    if defaults_to_older_frames(scenario):
+        log_older_frames()
     with collect_seldom():
-        return scenario.follow_core(device.config).protocol.run(device, seed, progress)
+        return scenario.protocol.run(device, seed, progress)
+
+
+def defaults_to_older_frames(scenario: Scenario) -> bool:
+    """Tell whether a scenario finds frames in arithmetic 4, although it names no version."""
+    has_frames = any(question.kind == "frames" for question in scenario.questions)
+    return has_frames and scenario.arithmetic == 4 and "arithmetic" not in scenario.rules

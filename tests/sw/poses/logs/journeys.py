@@ -135,4 +135,6 @@ def make_example() -> Journey:
 
 if __name__ == "__main__":
     text = format_rows(make_example().to_rows())
-    Path("examples/robots/trails.csv").write_text(text.replace("time", "time_s").replace("yaw", "yaw_rad"))
+    Path("examples/robots/trails.csv").write_text(
+        text.replace("time", "time_s").replace("yaw", "yaw_rad")
+    )

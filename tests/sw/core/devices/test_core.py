@@ -1,0 +1,125 @@
+"""`tmesh.open_core` computes each call on the engine or raises, and serves the protocol too."""
+
+import inspect
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+from scipy.stats import unitary_group
+
+import tmesh
+from tmesh import InvalidInput, NotSupported
+from tmesh.fusion import check_device
+
+U = unitary_group.rvs(4, random_state=1)
+A = np.array([[0.7, 0.2 - 0.1j], [0.2 + 0.1j, 0.3]])
+B = np.array([[0.4, 0.3j], [-0.3j, 0.6]])
+JOINT = U @ np.kron(A, B) @ U.conj().T
+HALVES = (
+    np.einsum("ikjk->ij", JOINT.reshape(2, 2, 2, 2)),
+    np.einsum("kikj->ij", JOINT.reshape(2, 2, 2, 2)),
+)
+SPECTRUM = np.linalg.eigvalsh(JOINT)
+
+#: Each call of a core, with its result in NumPy.
+CALLS = {
+    "kron": (lambda core: core.kron(A, B), np.kron(A, B)),
+    "conjugate": (lambda core: core.conjugate(U, np.kron(A, B)), JOINT),
+    "partial_trace": (lambda core: core.partial_trace(JOINT, keep=1), HALVES[1]),
+    "evolve": (lambda core: core.evolve(U, A, B), HALVES),
+    "evolve_pairs": (lambda core: core.evolve_pairs(U, [A, B], [(0, 1)]), HALVES),
+    "apply_gates": (lambda core: core.apply_gates([(U, (0, 1))], np.kron(A, B)), JOINT),
+    "evolve_hyperedges": (
+        lambda core: core.evolve_hyperedges([(U, (0, 1))], [A, B, A], [(0, 1, 2)]),
+        [*HALVES, A],
+    ),
+    "eigvalsh": (lambda core: core.eigvalsh(JOINT), SPECTRUM),
+    "eigh": (lambda core: core.eigh(JOINT)[0], SPECTRUM),
+    "entropy": (lambda core: core.entropy(JOINT), -SPECTRUM @ np.log(SPECTRUM)),
+    "purify": (lambda core: core.purify(A, 2), A @ A / np.trace(A @ A)),
+    "purity": (lambda core: core.purity(A), np.trace(A @ A).real),
+}
+
+
+@pytest.fixture(scope="module")
+def chip():
+    with tmesh.open_core("verilator") as core:
+        yield core
+
+
+def test_a_core_has_only_the_tensor_calls_its_counters_and_close():
+    members = {name for name in dir(tmesh.open_core()) if not name.startswith("_")}
+    assert members == {*CALLS, "info", "cycles", "saturations", "close"}
+    assert "repeats" in inspect.signature(tmesh.Core.evolve_pairs).parameters
+
+
+@pytest.mark.parametrize("name", CALLS)
+def test_each_call_takes_cycles_on_a_bare_verilator_and_has_the_bits_of_model(name, chip):
+    call, expected = CALLS[name]
+    before = chip.cycles
+    result = call(chip)
+    assert chip.cycles > before
+    np.testing.assert_allclose(result, expected, atol=3e-4)
+    np.testing.assert_array_equal(result, call(tmesh.open_core()))
+
+
+@pytest.mark.parametrize("name", ["eigvalsh", "eigh", "entropy"])
+@pytest.mark.parametrize("size", [3, 8])
+def test_a_spectrum_that_no_engine_solves_is_refused_by_model_too(name, size, chip):
+    for core in chip, tmesh.open_core():
+        with pytest.raises(NotSupported, match=f"sizes 2 and 4, not {size}"):
+            getattr(core, name)(np.eye(size) / size)
+
+
+@pytest.mark.parametrize(("states", "operators"), [(2049, 1), (2, 257)])
+def test_a_call_beyond_the_memory_raises_and_leaves_the_core_usable(states, operators, chip):
+    gates = unitary_group.rvs(4, size=operators, random_state=2)
+    with pytest.raises(NotSupported, match="holds 2,048 states and 256 different operators"):
+        chip.evolve_pairs(gates, [A] * states, [(0, 1)] * operators)
+    np.testing.assert_allclose(chip.evolve_pairs(U, [A, B], [(0, 1)]), HALVES, atol=3e-4)
+
+
+def test_a_hyperedge_of_no_weight_is_bad_input_and_no_lack_of_room(chip):
+    projector = np.diag([1, 0, 0, 0])
+    with pytest.raises(InvalidInput, match="weight"):
+        chip.evolve_hyperedges([(projector, (0, 1))], [np.diag([0, 1])] * 3, [(0, 1, 2)])
+
+
+@pytest.mark.parametrize("engine", ["default", "ecpix5", "ulx3s-25f-trail"])
+def test_an_engine_without_the_tensor_pipeline_is_refused_before_it_is_built(engine):
+    with pytest.raises(NotSupported, match="open_core needs a present tensor engine"):
+        tmesh.open_core("verilator", engine)
+
+
+@pytest.mark.parametrize(
+    "arguments", [{"device": "reference"}, {"device": 4}, {"engine": "large"}, {"trace": "a.vcd"}]
+)
+def test_a_bad_argument_is_refused(arguments):
+    with pytest.raises(InvalidInput):
+        tmesh.open_core(**arguments)
+
+
+def test_a_transaction_runs_on_the_chip(chip):
+    before = chip.cycles
+    fused = tmesh.fuse([tmesh.Transaction("land", p) for p in (0.8, 0.7, 0.9, 0)], device=chip)
+    assert fused.commits("land")
+    assert chip.cycles > before
+    assert not any(fused.host_operations.values())
+    check_device("transaction", chip)
+
+
+def test_frames_on_a_core_have_the_present_arithmetic(chip):
+    truth = Rotation.random(4, random_state=3)
+    links = {i: {j: truth[i] * truth[j].inv() for j in range(4) if j != i} for i in range(4)}
+    evidence = [tmesh.Frames(links[i]) for i in range(4)]
+    assert tmesh.fuse(evidence, device=chip).verdict == tmesh.fuse(evidence, arithmetic=5).verdict
+    pairs = [(i, j) for i in range(4) for j in range(i)]
+    turns = Rotation.concatenate([links[i][j] for i, j in pairs])
+    found = tmesh.find_frames(pairs, turns, device=chip).frames
+    assert ((found * found[0].inv()) * (truth * truth[0].inv()).inv()).magnitude().max() < 0.01
+
+
+def test_a_simulated_swarm_takes_a_core():
+    result = tmesh.run(tmesh.Scenario.shipped("transaction"), tmesh.open_core())
+    (answer,) = result.answers
+    assert answer.certificate.commits(answer.certificate.value.name)
