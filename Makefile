@@ -44,8 +44,8 @@ mission: $(VENV)/.run ## the application: eight drones keep track, and two of th
 test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports
 	$(PYTEST) -m commission
 
-sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that word
-	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)") $(ARGS)
+sim: setup ## the cocotb benches of the core; ALL=1 for those of every design, ONLY=relax for those with that word
+	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--present)) $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
 bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail, or of one BOARD=ecpix5-tensor; see docs/boards.md

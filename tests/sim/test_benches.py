@@ -1,7 +1,10 @@
 """The cocotb benches from plain pytest: exported Verilog on Verilator, bit for bit."""
 
 import dataclasses
+import os
 import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import numpy as np
@@ -14,6 +17,7 @@ from tmesh_sim.benches import runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.legacy import rate
 from tmesh_sim.legacy.engine_packets import engine_config
+from tmesh_sim.vectors import cases
 
 #: The benches of `make test`: the tensor engine's four blocks. tests/hw checks every block without
 #: cocotb.
@@ -86,6 +90,37 @@ def test_a_word_selects_benches() -> None:
     assert runner.select_benches("row_mac") == [("row_residual", 14, 1)]
     assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
     assert BENCHES[0][0] == "tensor_engine"
+
+
+def test_the_present_benches_have_each_tensor_block_both_solvers_and_the_small_engine() -> None:
+    present = runner.select_benches("", present=True)
+    assert {*present} <= {*BENCHES}
+    blocks = {name for name, *_ in cases() if name.startswith("tensor_")}
+    assert blocks <= {name for name, *_ in present}
+    solvers = {runner.SIZED[bench][0].split()[0] for bench in present if bench in runner.SIZED}
+    assert solvers == {"tensor-jacobi", "parallel-jacobi"}
+    assert [bench for bench in present if bench[0] == "tensor_engine"] == [("tensor_engine", 16, 1)]
+
+
+def test_a_report_ends_with_a_summary_and_fails_with_any_bench(monkeypatch, capsys) -> None:
+    monkeypatch.setattr(runner, "ProcessPoolExecutor", ThreadPoolExecutor)
+    monkeypatch.setattr(runner, "outcome", lambda bench: (bench[2] != 4, f"lanes {bench[2]}"))
+    assert runner.report("tensor_engine") == 1
+    *lines, _, summary = capsys.readouterr().out.splitlines()
+    assert lines == ["lanes 1", "lanes 4", "lanes 8"]
+    assert summary.startswith("benches: 2 passed, 1 failed")
+    assert runner.report("tensor_engine", present=True) == 0
+
+
+@pytest.mark.parametrize(
+    ("variables", "options"),
+    [("", "--present"), ("ALL=1", ""), ("ALL=0", "--present"), ("ONLY=relax", "--only relax")],
+)
+def test_make_sim_checks_the_present_core_unless_it_is_told_otherwise(variables, options) -> None:
+    words = ["make", "-s", "sim", "--old-file=setup", "TMESH=echo", *variables.split()]
+    environment = {"PATH": os.environ["PATH"]}  # an outer make would pass its variables on
+    printed = subprocess.check_output(words, cwd=Path(__file__).parents[2], env=environment)
+    assert printed.decode().split() == ["check", "sim", *options.split()]
 
 
 @pytest.mark.slow

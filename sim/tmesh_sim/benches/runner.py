@@ -102,6 +102,22 @@ BENCHES = [
     *FORMS,
 ]
 
+#: The benches of `make sim`, the slowest first: the small engine, both solvers, and each block as
+#: `tmesh verilog` exports it.
+PRESENT = (
+    ("tensor_engine", 16, 1),
+    ("tensor_step", 16, 8),
+    ("tensor_jacobi", 16, 4),
+    ("tensor_jacobi3", 8, 2),
+    ("parallel_jacobi3", 16, 1),
+    ("tensor_mac", 16, 8),
+    ("tensor_kronecker", 16, 8),
+    ("tensor_partial_trace", 16, 1),
+    ("tensor_normalise", 16, 8),
+    ("tensor_purify", 16, 1),
+    ("tensor_weigh", 16, 1),
+)
+
 #: The names that release 0.6.0 gave to the benches of RELAX's pipelines.
 _RENAMED = {
     "row_mac": "row_residual",
@@ -361,22 +377,31 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
     )
 
 
-def select_benches(text: str) -> list[tuple[str, int, int]]:
-    """List the benches whose name contains `text`. Raises `InvalidInput` if there is none."""
+def select_benches(text: str, *, present: bool = False) -> list[tuple[str, int, int]]:
+    """List the benches whose name contains `text`, of all or only of the `present` core.
+
+    Raises `InvalidInput` if there is none.
+    """
     text = _RENAMED.get(text, text)
-    if selected := [bench for bench in [*BENCHES, ETHERNET] if text in bench[0]]:
+    benches = PRESENT if present else [*BENCHES, ETHERNET]
+    if selected := [bench for bench in benches if text in bench[0]]:
         return selected
+    if present:
+        raise InvalidInput(f"--only: no bench of the present core has {text!r} in its name")
     raise InvalidInput(f"--only: no bench's name contains {text!r}; try relax, tensor or jacobi")
 
 
-def report(only: str = "") -> int:
-    """Run the benches that `only` selects in parallel, and print a line for each.
+def report(only: str = "", *, present: bool = False) -> int:
+    """Run the benches of `select_benches` in parallel. Print a line for each, and a summary.
 
     Returns 1 if any fails, else 0.
     """
-    benches, failed = select_benches(only), 0
+    benches, start = select_benches(only, present=present), time.monotonic()
+    failed = 0
     with ProcessPoolExecutor() as pool:
         for passed, line in pool.map(outcome, benches):
             print(line, flush=True)
             failed += not passed
+    seconds = time.monotonic() - start
+    print(f"\nbenches: {len(benches) - failed} passed, {failed} failed, in {seconds:.0f} s")
     return int(failed > 0)
