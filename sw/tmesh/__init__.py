@@ -13,7 +13,7 @@ from tmesh.support.lazy import import_on_demand
 if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
     from tmesh.core.devices import Device, DeviceInfo, open_device
-    from tmesh.core.devices.front_door import Core, open_core
+    from tmesh.core.devices.front_door import TensorEngine, open_core
     from tmesh.core.numeric.states import bloch, density
     from tmesh.core.tensor.joint.gates import plan_interference
     from tmesh.fusion import (
@@ -47,7 +47,6 @@ __all__ = [
     "Attitude",
     "Choice",
     "Client",
-    "Core",
     "CoreConfig",
     "Device",
     "DeviceInfo",
@@ -67,6 +66,7 @@ __all__ = [
     "Sensor",
     "Sightings",
     "TMeshError",
+    "TensorEngine",
     "Trail",
     "TrailMap",
     "Transaction",

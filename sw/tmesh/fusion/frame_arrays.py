@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
     from tmesh.core.devices import TensorCore
-    from tmesh.core.devices.front_door import Core
+    from tmesh.core.devices.front_door import TensorEngine
 
 #: The default of a field that the calls and pickles of 0.8.0 lack.
 _DERIVED: Any = None
@@ -81,7 +81,7 @@ def find_frames(
     rotations: "Rotation | npt.ArrayLike",
     weights: "npt.ArrayLike | None" = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
-    device: "Core | TensorCore | str | None" = None,
+    device: "TensorEngine | TensorCore | str | None" = None,
     *,
     resilience: int | None = None,
     trusted: "npt.ArrayLike | None" = None,
@@ -175,7 +175,7 @@ def find_frames(
 
 
 @contextlib.contextmanager
-def open_engine(device: "Core | TensorCore | str | None") -> Iterator["TensorCore"]:
+def open_engine(device: "TensorEngine | TensorCore | str | None") -> Iterator["TensorCore"]:
     """Yield a device that can find frames. An open one stays open, and None means ``model``."""
     from tmesh.core.devices import TensorCore, is_board, open_device
     from tmesh.core.devices.front_door import unwrap_core

@@ -20,7 +20,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
-    from tmesh.core.devices.front_door import Core
+    from tmesh.core.devices.front_door import TensorEngine
 
     _PoseEvidence: TypeAlias = plugs.Trail | plugs.TrailReport | plugs.Sightings
 else:
@@ -131,7 +131,7 @@ def match_arithmetic(device: "TensorCore", version: int) -> int | None:
     return version if device.config.has_arithmetic(version) else None
 
 
-def check_device(kind: str, device: "Core | TensorCore") -> None:
+def check_device(kind: str, device: "TensorEngine | TensorCore") -> None:
     """Check that `device` can run the collapse of the kind named `kind`.
 
     Raises

@@ -19,7 +19,7 @@ from tmesh.support.progress import report_stage
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
-    from tmesh.core.devices.front_door import Core
+    from tmesh.core.devices.front_door import TensorEngine
 
 log = logging.getLogger("tmesh.fusion")
 
@@ -27,7 +27,7 @@ log = logging.getLogger("tmesh.fusion")
 def fuse(
     evidence: Sequence[Evidence | None],
     faults: int | None = None,
-    device: "Core | TensorCore | str | None" = None,
+    device: "TensorEngine | TensorCore | str | None" = None,
     *,
     config: str | CoreConfig | None = None,
     trace: bool = False,

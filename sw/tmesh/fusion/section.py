@@ -22,7 +22,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
-    from tmesh.core.devices.front_door import Core
+    from tmesh.core.devices.front_door import TensorEngine
 
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
 #: another version in `tmesh.core.config.ARITHMETICS`. A collapse takes that of its device.
@@ -107,7 +107,7 @@ def collapse(
     reports: Mapping[int, bytes],
     agents: int,
     faults: int,
-    device: "Core | TensorCore",
+    device: "TensorEngine | TensorCore",
     *,
     trace: bool = False,
     checkpoint: bytes | None = None,

@@ -9,7 +9,7 @@ from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.consensus.teams.gluing import AnyCertificate, RoundGluer
 from tmesh.core.config import core_config
 from tmesh.core.devices import TensorCore
-from tmesh.core.devices.front_door import Core
+from tmesh.core.devices.front_door import TensorEngine
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_arrays import open_engine
@@ -33,7 +33,7 @@ def glue(
     resource: str | None = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
     resilience: int = 0,
-    device: Core | TensorCore | str | None = None,
+    device: TensorEngine | TensorCore | str | None = None,
     release: str | None = None,
 ) -> GluedFrames:
     """Verify the certificates of one round of teams, and glue their frames.

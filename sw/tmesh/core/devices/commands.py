@@ -53,7 +53,7 @@ class TensorCore:
     name: str
     #: The results so far, matrices or Bloch vectors, that overflowed and were clipped.
     saturations = 0
-    #: Whether a tensor call raises if the engine cannot compute it. `tmesh.Core` sets this.
+    #: Whether a tensor call raises if the engine cannot compute it. `tmesh.TensorEngine` sets this.
     _refuses_fallbacks = False
 
     def __init__(self, config: str | CoreConfig = "default") -> None:

@@ -21,18 +21,20 @@ Other = TypeVar("Other")
 
 def _forward(
     method: Callable[Concatenate[Device, Arguments], Result],
-) -> Callable[Concatenate["Core", Arguments], Result]:
-    """Make a method of `Core` that has the signature, the docstring and the result of `method`."""
+) -> Callable[Concatenate["TensorEngine", Arguments], Result]:
+    """Make a method that calls the device's `method`, and has its signature and its docstring."""
 
     @functools.wraps(method)
-    def call(self: "Core", /, *arguments: Arguments.args, **named: Arguments.kwargs) -> Result:
+    def call(
+        self: "TensorEngine", /, *arguments: Arguments.args, **named: Arguments.kwargs
+    ) -> Result:
         result: Result = getattr(self._device, method.__name__)(*arguments, **named)
         return result
 
     return call
 
 
-class Core:
+class TensorEngine:
     """A tensor engine, or its twin in software. `tmesh.open_core` returns one.
 
     Arguments are array-like, and matrices broadcast over leading axes like NumPy. A matrix may also
@@ -109,7 +111,7 @@ def open_core(
     *,
     trace: str | Path | None = None,
     timeout: float = TIMEOUT,
-) -> Core:
+) -> TensorEngine:
     """Open a tensor engine. Close it after use, or use it as a context manager.
 
     Parameters
@@ -156,12 +158,12 @@ def open_core(
         raise
     # Only the host tells this version from the bitstream's. Fusions on the core now default to it.
     opened.config = opened.config.with_arithmetic(PRESENT_ARITHMETIC)
-    return Core(opened)
+    return TensorEngine(opened)
 
 
-def unwrap_core(device: Core | Other) -> Device | Other:
+def unwrap_core(device: TensorEngine | Other) -> Device | Other:
     """Return the device behind a core, whose raw commands the protocol needs. All else stays."""
-    return device._device if isinstance(device, Core) else device
+    return device._device if isinstance(device, TensorEngine) else device
 
 
 def _require_tensor_engine(config: CoreConfig, subject: str) -> None:

@@ -332,7 +332,7 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
         ‖X‖₂ must be below 2. An engine solves the sizes 2 and 4. A `Device` leaves the other sizes
-        up to 8 to the host, and a `Core` refuses them.
+        up to 8 to the host, and a `TensorEngine` refuses them.
         """
         matrices = self._read_hermitian(x, *sized_jacobi.SIZES)
         return self._matrices.eigvalsh(matrices).reshape(matrices.array.shape[:-1])

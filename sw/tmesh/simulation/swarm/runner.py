@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from tmesh.core.devices import Device, open_device, open_idle_device
-from tmesh.core.devices.front_door import Core, unwrap_core
+from tmesh.core.devices.front_door import TensorEngine, unwrap_core
 from tmesh.core.tiers import log_older_frames
 from tmesh.simulation.swarm.limits import check_message_limits
 from tmesh.simulation.swarm.scenario import Scenario
@@ -15,7 +15,7 @@ from tmesh.support.garbage import collect_seldom
 
 def run(
     scenario: Scenario,
-    device: Core | Device | None = None,
+    device: TensorEngine | Device | None = None,
     seed: int = 0,
     progress: Callable[[dict[str, float]], object] | None = None,
 ) -> Any:

@@ -50,7 +50,7 @@ def chip():
 def test_a_core_has_only_the_tensor_calls_its_counters_and_close():
     members = {name for name in dir(tmesh.open_core()) if not name.startswith("_")}
     assert members == {*CALLS, "info", "cycles", "saturations", "close"}
-    assert "repeats" in inspect.signature(tmesh.Core.evolve_pairs).parameters
+    assert "repeats" in inspect.signature(tmesh.TensorEngine.evolve_pairs).parameters
 
 
 @pytest.mark.parametrize("name", CALLS)
