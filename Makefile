@@ -18,7 +18,7 @@ PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS) --di
 help:
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } NF == 2 && /^[a-z]+:/ \
 	  { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
-	@printf '\nEverything else is a command: $(BIN)/tmesh --help\n'
+	@printf '\nThe times are for a first run on two slow processor cores.\nEverything else is a command: $(BIN)/tmesh --help\n'
 
 ##@ Try it
 
@@ -27,7 +27,7 @@ SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
 GOSSIP := $(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
 
-run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a ledger across a split
+run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a ledger across a split (2 min)
 	$(TMESH) run transaction --picture build/transaction.svg --json build/transaction.json
 	@echo
 	$(TMESH) run ledger --picture build/payments.svg --json build/payments.json
@@ -41,14 +41,14 @@ gossip: $(VENV)/.run ## five agents that agree on their frames
 mission: $(VENV)/.run ## the application: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
-test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports
+test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (6 min)
 	$(PYTEST) -m commission
 
-sim: setup ## the cocotb benches of the core; ALL=1 for those of every design, ONLY=relax for those with that word
+sim: setup ## the cocotb benches of the core (5 min); ALL=1 for those of every design (25 min), ONLY=relax for those with that word
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--present)) $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
-bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail, or of one BOARD=ecpix5-tensor; see docs/boards.md
+bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail (35 min), or of one BOARD=ecpix5-tensor (1 h); see docs/boards.md
 	@$(MAKE) $(SIDE_BY_SIDE) $(addprefix bitstream-,$(or $(BOARD),ulx3s-25f-tensor ulx3s-25f-trail))
 
 bitstream-%: fpga
@@ -61,7 +61,7 @@ verilog: $(VENV)/.run ## Verilog with AXI ports, of a BLOCK=tensor-mac or an eng
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG),$(if $(ARGS),,--config default))) $(ARGS)
 
 # ARGS has further options, such as --process asap7. It needs OpenROAD and PDK_ROOT.
-layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier, or of a BLOCK=tensor-partial-trace; see docs/asic.md
+layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier (20 min), or of a BLOCK=tensor-partial-trace; see docs/asic.md
 	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(ARGS)
 
 ##@ Install

@@ -115,12 +115,13 @@ def campaign() -> Iterator[str]:
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
     yield "\nWith a `[question]`, `rounds` and `generations` are empty, and `followed` means that"
-    yield "every answer with a truth is [right](../swarm.md#questions). Each question adds these"
+    yield "every answer with a truth is [right](../protocol/simulator.md#questions)."
+    yield "Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
     yield "\nA [transaction](../transactions.md) also adds these:\n"
     yield from (f"- `{name}`: {text}." for name, text in TRANSACTION_METRICS.items())
-    yield "\nWith [`[payments]`](../measurements/ledger.md), `decided` means that the ledgers are"
+    yield "\nWith [`[payments]`](../swarm.md#a-ledger), `decided` means that the ledgers are"
     yield "at rest, `followed` that no occupied pad was leased, and `split` that honest agents"
     yield "merge to different digests. The columns of a question give way to these:\n"
     yield from (f"- `{name}`: {text}." for name, text in PAYMENT_METRICS.items())

@@ -41,24 +41,23 @@ BLOCKS = [(name, block) for name, blocks in CODE.items() for block in blocks]
 
 #: The tables whose numbers are chosen, and not measured.
 SPECIFIED = {
-    ("arithmetic", "version"),
-    ("engine", "configuration"),
+    ("devices", "version"),
+    ("core", "engine"),
     ("hyperedges", "qubits"),
-    ("kinds", "kind"),
+    ("values", "kind"),
     *(("link", title) for title in ("header", "kind", "field")),
     ("units", "configuration"),
 }
 
-#: The tables that other tests compare with docs/boards.json, docs/mutants.json and routed.json.
+#: The tables that other tests compare with docs/boards.json and routed.json.
 STORED_APART = {
-    ("boards", "design"),
+    ("core-size", "design"),
     *(("eigensolver", title) for title in ("form", "case", "solver")),
-    ("ip", "export"),
-    ("verification", "subject"),
+    ("core-size", "export"),
 }
 
 #: The README's numerals that no command prints: targets of links, names and the design's constants.
-NO_FIGURE = re.compile(r"\]\(.*?\)|ECP5-\d+F|Python 3[\d. to]+|License 2\.0|4×4|64-bit")
+NO_FIGURE = re.compile(r"\]\(.*?\)|Python 3[\d. to]+|License 2\.0|4×4|64-bit|\d+ nm|[\d.]+ GHz")
 
 
 @pytest.mark.slow_cases(
@@ -186,17 +185,6 @@ def test_pages_show_the_stored_rows_of_measured_tables() -> None:
         assert re.fullmatch(r"[0-9a-f]{10,}\+?", table["commit"]), command
 
 
-def test_the_energies_of_software_are_its_measured_times_at_3_watts() -> None:
-    rows = (row for row in TEXTS["docs/hardware/engine.md"].splitlines() if row.startswith("| "))
-    times = {row.split(" | ")[0]: row.replace(",", "").split(" | ") for row in rows}
-    works = times["| a step on separate pairs"], times["| `eigvalsh`"]
-    wanted = [f"{3 * float(work[column]):,.0f}" for work in works for column in (3, 5, 6)]
-    (line,) = re.findall(
-        r"^At an assumed 3 W a core(.*)", TEXTS["docs/measurements/asic-engine.md"], re.M
-    )
-    assert re.findall(r"\d+(?:,\d+)?", line) == wanted
-
-
 def test_only_listed_tables_have_figures_without_a_command() -> None:
     """A column of figures is aligned to the right. A table is named by its page and first title."""
     unmeasured = {
@@ -247,10 +235,9 @@ def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> Non
     assert not unstored, "their lines in README.md link to no measured table that has them"
 
 
-def test_the_readme_has_the_routed_clock_of_the_exported_step() -> None:
-    routed = json.loads((ROOT / "hw/tmesh_hw/ip/sheets/routed.json").read_text(encoding="utf-8"))
-    mhz = next(row["mhz"] for row in routed if row["block"] == "tensor-step")
-    assert f"`tensor-step` | ECP5-85F | {mhz:g} |" in TEXTS["README.md"]
+def test_the_readme_and_the_manual_use_only_the_front_door() -> None:
+    manual = [page for page in TEXTS if Path(page).parent.as_posix() == "docs"]
+    assert not [page for page in ["README.md", *manual] if "open_device(" in TEXTS[page]]
 
 
 def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
@@ -367,7 +354,7 @@ def test_a_measurement_stores_its_rows_and_origin_and_spares_other_tables(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("page", "scenario"),
-    [("docs/frames/frames.md", "gossip --arithmetic 5"), ("docs/tutorial.md", "mission")],
+    [("docs/frames/frames.md", "gossip --arithmetic 5"), ("docs/poses/trails.md", "mission")],
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
