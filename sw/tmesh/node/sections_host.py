@@ -31,6 +31,7 @@ from tmesh.consensus.sections import (
     SectionEffect,
     SlotCertificate,
 )
+from tmesh.consensus.sections.effects import has_stood
 from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
@@ -111,7 +112,7 @@ class SectionsHost(MeshHost):
         self._lane = CollapseQueue(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
-        self._provisionals: dict[Slot, Value] = {}
+        self._provisionals: dict[Slot, Provisional] = {}
         self._parts: dict[Slot, _Part] = {}
         #: The lowest number that may be unspent, by a resource's slot 0.
         self._unspent: dict[Slot, int] = {}
@@ -478,8 +479,8 @@ class SectionsHost(MeshHost):
                 self._effects.extend(self._state(self.agent.believe, slot, self.beliefs.find(slot)))
             case Asked(slot, reports) if not slot.is_reserved:
                 self._inquiries.publish(Inquiry.of_reports(slot, reports))
-            case Provisional(slot, verdict):
-                _remember(self._provisionals, slot, verdict)
+            case Provisional(slot):
+                _remember(self._provisionals, slot, effect)
                 self._news.publish(effect, slot)
             case Excluded(slot, proof):
                 log.warning("%r: agent %d signed two openings", slot.name, proof.author)
@@ -514,7 +515,7 @@ class SectionsHost(MeshHost):
         if not isinstance(certificate, ValueCertificate):
             return certificate
         if provisional := self._provisionals.get(slot):
-            stood = provisional.answer == certificate.verdict.answer
+            stood = has_stood(provisional, certificate.verdict)
             certificate = dataclasses.replace(certificate, stood=stood)
         return self._add_own_fields(certificate)
 

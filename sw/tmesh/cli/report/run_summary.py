@@ -15,6 +15,7 @@ from tmesh.cli.report.run_stages import format_stages
 from tmesh.cli.report.run_transaction import TransactionStory
 from tmesh.fusion import Fused, Value
 from tmesh.fusion.explanation import explain_unbacked
+from tmesh.fusion.value import is_undecided
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls, quote_text
 
@@ -251,12 +252,16 @@ def _explain_frames(answer: Answer, result: SectionResult) -> Iterator[str]:
 
 def _describe_estimates(answer: Answer) -> Iterator[str]:
     endings = {True: " It stood.", False: " The final value differs.", None: ""}
+    is_decided = answer.certificate is not None and not is_undecided(answer.certificate.verdict)
     largest = sorted(answer.provisional, key=lambda estimate: -len(estimate.agents))
     for estimate in sorted(largest[:_MAX_ESTIMATES], key=lambda estimate: estimate.time):
+        ending = endings[estimate.stood]
+        if estimate.stood and is_undecided(estimate.verdict) and is_decided:
+            ending = " The certificate then made it a commit."
         yield (
             f"Provisional at {estimate.time:.2f} s, for {len(estimate.agents):,} of the honest "
             f"agents (witnesses: {estimate.witnesses:,}): {_name_value(answer, estimate.verdict)}."
-            + endings[estimate.stood]
+            + ending
         )
     if others := largest[_MAX_ESTIMATES:]:
         yield f"--json lists {format_count(len(others), 'more provisional value')}."

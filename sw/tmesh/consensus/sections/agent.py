@@ -8,7 +8,7 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.seam import Send, SetTimer, Timer
 from tmesh.consensus.sections.ballot import VOTES
 from tmesh.consensus.sections.certificate import SlotCertificate
-from tmesh.consensus.sections.effects import Asked, Finalised, Late, SectionEffect
+from tmesh.consensus.sections.effects import Asked, Finalised, Late, SectionEffect, has_stood
 from tmesh.consensus.sections.instance import Instance
 from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, Topic
 from tmesh.consensus.sections.mandate import Mandate
@@ -563,7 +563,7 @@ class SectionAgent:
         self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
-        stood = None if provisional is None else provisional.answer == certificate.verdict.answer
+        stood = None if provisional is None else has_stood(provisional, certificate.verdict)
         reports = instance.section.reports
         unchecked = instance.find_unchecked(certificate.verdict)
         self._scope.effects.append(Finalised(certificate, stood, reports, counted, unchecked))

@@ -62,6 +62,8 @@ class Provisional:
     slot: Slot
     verdict: Value
     witnesses: int
+    #: The value before `verdict` hid its commit. It only tells later whether the value has stood.
+    _fused: Value | None = dataclasses.field(default=None, compare=False, repr=False)
 
     @property
     def value(self) -> Any:
@@ -71,6 +73,12 @@ class Provisional:
     def commits(self, name: str) -> bool:
         """Return False, since only a certificate commits a transaction."""
         return False
+
+
+def has_stood(provisional: Provisional, final: Value) -> bool:
+    """Tell whether the `final` value has the answer that the provisional fusion gave."""
+    fused = provisional.verdict if provisional._fused is None else provisional._fused
+    return bool(fused.answer == final.answer)
 
 
 @dataclasses.dataclass(frozen=True)

@@ -62,7 +62,7 @@ class Instance:
         #: Whether the host has had its chance to state evidence.
         self.is_asked = False
         #: The last provisional value that the caller got.
-        self.provisional: Value | None = None
+        self.provisional: Provisional | None = None
         entries = list(agent.journal.get(slot.id, ()))
         self.gather(item for entry in entries for item in entry.read_items())
         self.ballot.resume(entries)
@@ -177,9 +177,11 @@ class Instance:
         collapse = build_collapse(self.scope, self.section.items)
 
         def report(value: Value) -> None:
-            self.provisional = make_provisional(value)
-            effect = Provisional(self.scope.slot, self.provisional, len(collapse.reports))
-            self.scope.agent.effects.append(effect)
+            witnesses = len(collapse.reports)
+            self.provisional = Provisional(
+                self.scope.slot, make_provisional(value), witnesses, value
+            )
+            self.scope.agent.effects.append(self.provisional)
 
         self._collapse(collapse, report)
 

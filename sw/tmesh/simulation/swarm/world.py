@@ -12,6 +12,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import SectionAgent, Slot
+from tmesh.consensus.sections.effects import has_stood
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
@@ -277,19 +278,14 @@ class SectionWorld(SwarmWorld):
         )
 
     def _group_estimates(self, slot: Slot, final: Value | None) -> tuple[ProvisionalValue, ...]:
-        groups = defaultdict[tuple[float, Value, int], list[int]](list)
+        groups = defaultdict[tuple[float, Value, int, bool | None], list[int]](list)
         for time, agent, effect in self.simulation.provisional:
             if effect.slot == slot:
-                groups[time, effect.verdict, effect.witnesses].append(agent)
+                stood = None if final is None else has_stood(effect, final)
+                groups[time, effect.verdict, effect.witnesses, stood].append(agent)
         return tuple(
-            ProvisionalValue(
-                time,
-                tuple(agents),
-                value,
-                witnesses,
-                None if final is None else value.answer == final.answer,
-            )
-            for (time, value, witnesses), agents in groups.items()
+            ProvisionalValue(time, tuple(agents), value, witnesses, stood)
+            for (time, value, witnesses, stood), agents in groups.items()
         )
 
     def _build_result(self, cycles: int | None, parts: tuple[int, ...]) -> SectionResult:
