@@ -55,9 +55,9 @@ def _quote_if_misleading(text: str, *reserved: re.Pattern[str]) -> str:
 
 
 def _starts_like_verdict(text: str) -> bool:
-    """Tell whether a verdict and a name could be meant, even with some letters of other scripts."""
+    """Tell whether a verdict and a name could be meant, even in capitals or in mixed scripts."""
     word, _, name = text.partition(" ")
     if not name or not any(map(str.isascii, word)):
         return False
     pattern = "".join(re.escape(letter) if letter.isascii() else "." for letter in word)
-    return any(re.fullmatch(pattern, verdict) for verdict in VERDICTS)
+    return any(re.fullmatch(pattern, verdict, re.IGNORECASE) for verdict in VERDICTS)

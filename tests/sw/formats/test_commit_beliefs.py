@@ -34,6 +34,10 @@ FORMS = [
     "no (abort),yes (commit)\n0.1,0.9\n0.75,0.25\n0,1\n",
     "pay,belief_cancel\n0.9,0.1\n0.25,0.75\n1,0\n",
     "agent,commit,abort,w1,w2\n0,90,10,0.2,0.8\n1,25,75,0.2,0.8\n2,100,0,0.2,0.8\n",
+    "object present,absent\n0.9,0.1\n0.25,0.75\n1,0\n",
+    "deny,allow\n0.1,0.9\n0.75,0.25\n0,1\n",
+    "No Go,Go\n0.1,0.9\n0.75,0.25\n0,1\n",
+    "fail,pass\n0.1,0.9\n0.75,0.25\n0,1\n",
     "land,wait\n0.9,0.1\n0.25,0.75\n1,0\n",
     "0.9,0.1\n0.25,0.75\n1,0\n",
 ]

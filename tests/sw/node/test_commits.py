@@ -93,6 +93,21 @@ async def test_neither_half_of_a_split_sees_a_provisional_commit(tmp_path):
         await calls
 
 
+@pytest.mark.parametrize(("early", "stood"), [(3, True), (2, False)])
+@simulated
+async def test_a_hidden_provisional_commit_stands_but_a_true_undecided_does_not(
+    early, stood, tmp_path
+):
+    async with running(make_swarm(tmp_path)) as nodes:
+        calls = [asyncio.create_task(node.decide("coin", PAY)) for node in nodes[:early]]
+        await asyncio.sleep(0.5)
+        assert (await nodes[0].provisional("coin")).value == Ruling(NAME, "undecided")
+        await asyncio.gather(*calls, *(node.decide("coin", PAY) for node in nodes[early:]))
+        certificate = calls[0].result()
+    assert certificate.commits(NAME)
+    assert certificate.stood is stood
+
+
 @simulated
 async def test_a_result_warns_of_a_lower_commit_even_after_a_restart(tmp_path):
     folders = make_swarm(tmp_path, 1)
@@ -149,7 +164,10 @@ def test_ordinary_text_stays_bare(text):
 
 @pytest.mark.parametrize(
     "label",
-    ["\u0441ommit x", "\uff43ommit x", "commit\u00a0x", " commit x", "inconclusive", "1.0 2.0"],
+    [
+        *("\u0441ommit x", "\uff43ommit x", "commit\u00a0x", " commit x", "COMMIT x"),
+        *("inconclusive", "1.0 2.0"),
+    ],
 )
 def test_a_label_that_resembles_another_result_is_quoted(label):
     assert format_label(label).startswith('"')

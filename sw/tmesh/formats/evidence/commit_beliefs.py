@@ -21,8 +21,11 @@ from tmesh.formats.tables.optional_header import is_counting
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.support.errors import InvalidInput
 
-_COMMIT_WORD = re.compile(r"p?commit.*|accept.*|approv.*|yes|true")
-_ABORT_WORD = re.compile(r"p?abort.*|reject.*|cancel.*|object.*|rollback|veto|against|false")
+_COMMIT_WORD = re.compile(r"p?commit.*|accept.*|approv.*|allow.*|pass(ed)?|go|yes|true")
+_ABORT_WORD = re.compile(
+    r"p?abort.*|reject.*|cancel.*|objections?|objected|deny|denied|fail(ed)?|rollback|veto|against"
+    r"|false"
+)
 _NEGATION = re.compile(r"no[nt]?|don'?t")
 
 #: These words may stand beside a bare "no" without changing its meaning.
