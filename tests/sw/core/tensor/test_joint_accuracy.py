@@ -55,6 +55,35 @@ def test_a_loop_of_swallowed_gates_warns_once(device, caplog):
     assert caplog.text.count("swallows their effect") == 1
 
 
+CNOT = np.eye(4)[[0, 1, 3, 2]]
+Z = np.diag([1, -1])
+
+#: One Trotter step of a weak coupling along a chain of six spins, in two forms.
+WEAK_STEPS = {
+    "whole": [(expm(-2e-4j * np.kron(Z, Z)), (i, i + 1)) for i in range(5)],
+    "decomposed": [
+        gate
+        for i in range(5)
+        for gate in [(CNOT, (i, i + 1)), (expm(-2e-4j * Z), (i + 1,)), (CNOT, (i, i + 1))]
+    ],
+}
+
+
+@pytest.mark.parametrize("form", WEAK_STEPS)
+def test_a_call_for_each_trotter_step_warns_at_the_first_one(device, caplog, form):
+    device.apply_gates(WEAK_STEPS[form], np.full((64, 64), 1 / 64))
+    assert "adds up over further calls" in caplog.text
+
+
+def test_a_weak_rotation_inside_few_strong_gates_stays_within_its_limit(device, caplog):
+    gate = np.kron(X, X) @ expm(-2.3e-4j * np.kron(Z, Z))
+    x = np.full((64, 64), 1 / 64)
+    for count in 200, 256:
+        product = np.kron(np.linalg.matrix_power(gate, count), np.eye(16))
+        y = device.apply_gates([(gate, (0, 1))] * count, x)
+        assert caplog.records or measure_distance(y, product @ x @ product.conj().T) < 0.05
+
+
 def test_a_weak_gate_that_changes_nothing_gets_no_warning(device, caplog):
     device.apply_gates([(np.diag([1, np.exp(1e-3j)]), (0,))] * 20, polarise_spin(6, 0.3))
     assert not caplog.records

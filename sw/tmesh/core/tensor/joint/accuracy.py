@@ -21,17 +21,23 @@ from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK, mark_weak
 #: A result gets a warning beyond this trace distance from the exact one.
 MAX_DISTANCE = 0.01
 
-#: A circuit is checked if it has more weak gates than the first number, or more gates of any kind
-#: than the second. A strong gate can hide a weak rotation, as in a spin echo.
-FEW_WEAK_GATES = 15
-FEW_GATES = 256
+#: A circuit is checked if it has a weak gate, or more gates than this. A strong gate can hide a
+#: weak rotation, as in a spin echo, and so many of those lose at most the trace distance 0.05.
+FEW_GATES = 200
+
+#: A loop of calls keeps the share by which one call misses its change of the state. A greater
+#: share than this gets a warning, however small the error of that one call is.
+MAX_MISSED_SHARE = 0.05
 
 #: A smaller change of a state is the noise of float64.
 _NO_CHANGE = 1e-9
 
 _ADVICE = "take fewer and stronger gates, or use the device reference"
 
-SWALLOWED = f"apply_gates: the gates are so weak that rounding swallows their effect: {_ADVICE}"
+SWALLOWED = (
+    "apply_gates: the gates are so weak that rounding distorts or swallows their effect, "
+    f"which adds up over further calls: {_ADVICE}"
+)
 
 
 def describe_circuit_error(gates: GateOperand, x: ComplexArray, y: ComplexArray) -> str | None:
@@ -39,16 +45,19 @@ def describe_circuit_error(gates: GateOperand, x: ComplexArray, y: ComplexArray)
     operators = gates.matrices.array
     size = x.shape[-1]
     weak = _count_weak_gates(operators, count_qubits(size))
-    is_all_weak = weak == len(operators)
-    if is_all_weak or weak > FEW_WEAK_GATES or len(operators) > FEW_GATES:
+    is_short = len(operators) <= FEW_GATES
+    has_many_weak = 4 * weak > len(operators)
+    if weak or not is_short:
         product = _multiply_gates(gates, size)
         exact = product @ x @ dagger(product)
         if (distance := _measure_large_distance(y - exact)) > MAX_DISTANCE:
-            cause = "swallows weak gates" if weak > FEW_WEAK_GATES else "adds up over the gates"
+            cause = "swallows weak gates" if has_many_weak else "adds up over the gates"
             error = f"a result errs by the trace distance {distance:.2g}"
             return f"apply_gates: rounding {cause}, and {error}: {_ADVICE}"
-        # Many short calls lose as much as a long one.
-        if is_all_weak and _has_stalled(exact - x, y - convert_states(round_states(x))):
+        # In a long circuit with few weak gates, the error is mostly that of the strong ones.
+        if (is_short or has_many_weak) and _misses_change(
+            exact - x, y - convert_states(round_states(x))
+        ):
             return SWALLOWED
     drift = abs(trace(y) - trace(x)).max()
     if drift > STATE_DRIFT and np.allclose(dagger(operators) @ operators, np.eye(4), atol=1e-6):
@@ -94,7 +103,7 @@ def _measure_large_distance(errors: ComplexArray) -> float:
     return float(abs(spectra).sum(axis=-1).max(initial=0) / 2)
 
 
-def _has_stalled(wanted: ComplexArray, made: ComplexArray) -> bool:
-    """Tell whether the states together have `made` under half of their `wanted` change."""
-    square = np.vdot(wanted, wanted).real
-    return bool(square > _NO_CHANGE**2 and np.vdot(wanted, made).real < square / 2)
+def _misses_change(wanted: ComplexArray, made: ComplexArray) -> bool:
+    """Tell whether the change `made` to the states misses the `wanted` one by too great a share."""
+    size = np.linalg.norm(wanted)
+    return bool(size > _NO_CHANGE and np.linalg.norm(made - wanted) > MAX_MISSED_SHARE * size)
