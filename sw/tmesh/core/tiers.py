@@ -5,9 +5,10 @@ Python prints these warnings on standard error, unless the program has set up lo
 
 import functools
 import logging
-from typing import Literal
+from typing import Literal, NoReturn
 
 from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.support.errors import NotSupported
 
 Tier = Literal["present", "application", "older"]
 
@@ -58,8 +59,8 @@ def log_older_design(config: CoreConfig, device: str) -> None:
     """Log a warning if a device has an older design, once for each design and process."""
     if design := describe_older_design(config, device):
         _log_once(
-            f"this is {design}. For the present one, use tmesh.open_core(), or give the "
-            f"configuration {PRESENT_CONFIG} and the arithmetic {PRESENT_ARITHMETIC}"
+            f"this is {design}. For the present one, use tmesh.open_core() in place of "
+            f"open_device, and give a fusion or a swarm the arithmetic {PRESENT_ARITHMETIC}"
         )
 
 
@@ -73,6 +74,13 @@ def log_fallback(device: str, cause: str) -> None:
     _log_once(
         f"the host computes some calls in place of {device}, with the same bits, "
         f"since {FALLBACK_CAUSES[cause]}"
+    )
+
+
+def refuse_fallback(device: str, reason: str) -> NoReturn:
+    """Raise `NotSupported` for a call of a core that only the host could compute."""
+    raise NotSupported(
+        f"{device} cannot compute this call: {reason}. tmesh.open_device would leave it to the host"
     )
 
 

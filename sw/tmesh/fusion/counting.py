@@ -89,14 +89,18 @@ class CountingCore:
         self.host_operations = dict.fromkeys(BLOCKS, 0)
         self.has_searched = False
         self.sweeps = 0
-        self._composes_by_conjugation = False
+        # A core from `open_core` may leave no product to the host, whatever the mesh's size.
+        self._always_conjugates = device._refuses_fallbacks and not device.has_compose
+        self._composes_by_conjugation = self._always_conjugates
 
     def expect_mesh(self, agents: int) -> None:
         """Choose where the next rotations are composed, by their mesh's size. No bit changes."""
         is_tensor_engine = (
             bool(self._device.config.tensor_interval) and not self._device.has_compose
         )
-        self._composes_by_conjugation = is_tensor_engine and agents <= _MAX_COMPOSED_AGENTS
+        self._composes_by_conjugation = self._always_conjugates or (
+            is_tensor_engine and agents <= _MAX_COMPOSED_AGENTS
+        )
 
     def open_model(self) -> "CountingCore":
         """Return a bit-identical software core, for diagnostics that must not use the device."""

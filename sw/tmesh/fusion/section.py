@@ -188,7 +188,7 @@ def collapse_decoded(
         from tmesh.core.devices import open_device
 
         is_replaced = device.name != "model"
-        device._leave_to_host("unsupported")
+        device._count_fallback("unsupported")
         device = open_device("model", kind.config or ENGINE)
     check_device(name, device)
     core = CountingCore(device, None if kind.config else arithmetic)

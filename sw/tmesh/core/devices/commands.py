@@ -29,7 +29,7 @@ from tmesh.core.tensor.loop_operands import check_request
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
 from tmesh.core.tensor.plans import SweepPlan
-from tmesh.core.tiers import FALLBACK_CAUSES, log_fallback
+from tmesh.core.tiers import FALLBACK_CAUSES, log_fallback, refuse_fallback
 from tmesh.support import older, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -53,7 +53,7 @@ class TensorCore:
     name: str
     #: The results so far, matrices or Bloch vectors, that overflowed and were clipped.
     saturations = 0
-    #: Whether a tensor call raises if the engine cannot compute it. `tmesh.TensorEngine` sets this.
+    #: Whether a call raises if the engine cannot compute it. `tmesh.TensorEngine` sets this.
     _refuses_fallbacks = False
 
     def __init__(self, config: str | CoreConfig = "default") -> None:
@@ -137,7 +137,7 @@ class TensorCore:
         evolve = functools.partial(self.run_command, Opcode.EVOLVE)
         before = self.saturations
         states, saturations = run_colours(
-            evolve, states, links, couplings, self.config.f, self._leave_to_host
+            evolve, states, links, couplings, self.config.f, self._count_fallback
         )
         self.saturations = before + saturations  # `run_command` has counted only its own
         return states
@@ -316,22 +316,23 @@ class TensorCore:
         return self._drivers
 
     def _count_fallback(self, cause: str) -> None:
-        """Count a call that the host computes in the device's place, and tell the user once."""
+        """Count a call that the host computes in the device's place, and tell the user once.
+
+        Raises `NotSupported` instead if the device refuses fallbacks.
+        """
+        if self._refuses_fallbacks:
+            refuse_fallback(self.name, self._explain_fallback(cause))
         self.fallbacks[cause] += 1
         if self.name not in ("model", "reference"):  # these are the host
             log_fallback(self.name, cause)
 
-    def _leave_to_host(self, cause: str) -> None:
-        """Count the fallback of a tensor call, or refuse it."""
-        if not self._refuses_fallbacks:
-            return self._count_fallback(cause)
-        reason = FALLBACK_CAUSES[cause]
-        if cause == "capacity":
-            states, operators = self.config.tensor_states, self.config.tensor_operators
-            reason += f" (it holds {states:,} states and {operators:,} different operators)"
-        raise NotSupported(
-            f"{self.name} cannot compute this call, since {reason}; "
-            "tmesh.open_device would leave it to the host"
+    def _explain_fallback(self, cause: str) -> str:
+        if cause != "capacity":
+            return FALLBACK_CAUSES[cause]
+        states, operators = self.config.tensor_states, self.config.tensor_operators
+        return (
+            f"it needs over {states:,} states or {operators:,} different operators, or a result "
+            "overflows; a joint state of k qubits counts as 4^(k-1) states"
         )
 
 

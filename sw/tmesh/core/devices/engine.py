@@ -67,12 +67,7 @@ class EngineDevice(Device):
         tensor: GoldenTensor
         if client.streamer and client.sweeper:
             tensor = TensorDriver(
-                config,
-                client.streamer,
-                client.sweeper,
-                self._leave_to_host,
-                client.loop,
-                client.tiles,
+                config, client.streamer, client.sweeper, count, client.loop, client.tiles
             )
         else:
             tensor = MatrixDriver(config, self._send_matrices, client.spectra, self._sweep, count)

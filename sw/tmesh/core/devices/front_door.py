@@ -1,6 +1,7 @@
 """`open_core`, the front door: a tensor engine that computes each call itself, or raises."""
 
 import functools
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
@@ -8,11 +9,13 @@ from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig, core_config
-from tmesh.core.devices import TIMEOUT, create_device, device_name, is_board
+from tmesh.core.devices import TIMEOUT, create_device, is_board
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.numeric import ComplexArray, FloatArray
 from tmesh.core.tiers import PRESENT_ARITHMETIC, PRESENT_CONFIG
 from tmesh.support.errors import InvalidInput, NotSupported
+
+_DEVICE = re.compile(r"model|verilator|netlist|(netlist|serial|udp|pynq):.+")
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
@@ -28,7 +31,7 @@ def _forward(
     def call(
         self: "TensorEngine", /, *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> Result:
-        result: Result = getattr(self._device, method.__name__)(*arguments, **named)
+        result: Result = getattr(self._require_open(), method.__name__)(*arguments, **named)
         return result
 
     return call
@@ -46,6 +49,7 @@ class TensorEngine:
 
     def __init__(self, device: Device) -> None:
         self._device = device
+        self._is_closed = False
         device._refuses_fallbacks = True
 
     def __enter__(self) -> Self:
@@ -83,7 +87,7 @@ class TensorEngine:
 
     @functools.wraps(Device.evolve)
     def evolve(self, *arguments: Any, **named: Any) -> Any:
-        return self._device.evolve(*arguments, **named)
+        return self._require_open().evolve(*arguments, **named)
 
     @property
     def info(self) -> DeviceInfo:
@@ -101,8 +105,15 @@ class TensorEngine:
         return self._device.saturations
 
     def close(self) -> None:
-        """Release the simulator or the board's connection. A second call does nothing."""
+        """Release the simulator or the board's connection. The counters stay readable."""
+        self._is_closed = True
         self._device.close()
+
+    def _require_open(self) -> Device:
+        """Return the device. A closed `model` would still compute, unlike any other device."""
+        if self._is_closed:
+            raise InvalidInput("this core is closed")
+        return self._device
 
 
 def open_core(
@@ -144,8 +155,11 @@ def open_core(
     ...     core.eigvalsh([[0.75, 0], [0, 0.25]]).tolist()
     [0.25, 0.75]
     """
-    if device_name(device) == "reference":
-        raise InvalidInput("device: reference is no core, and only tmesh.open_device opens it")
+    if not (isinstance(device, str) and _DEVICE.fullmatch(device)):
+        raise InvalidInput(
+            "device must be model, verilator, netlist, serial:PATH, udp:HOST or pynq:BITSTREAM, "
+            f"not {device!r}"
+        )
     if engine is None and not is_board(device):
         engine = PRESENT_CONFIG
     if engine is not None:
@@ -163,7 +177,7 @@ def open_core(
 
 def unwrap_core(device: TensorEngine | Other) -> Device | Other:
     """Return the device behind a core, whose raw commands the protocol needs. All else stays."""
-    return device._device if isinstance(device, TensorEngine) else device
+    return device._require_open() if isinstance(device, TensorEngine) else device
 
 
 def _require_tensor_engine(config: CoreConfig, subject: str) -> None:

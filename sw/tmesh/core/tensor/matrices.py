@@ -19,6 +19,7 @@ from tmesh.core.tensor.pairs import describe_drift, mark_strays, refuse_pair, ru
 from tmesh.core.tensor.results import convert_matrices, refuse_vanished
 from tmesh.core.tensor.rounding import Rounding, TriangleBatch
 from tmesh.core.tensor.sized_spectra import ENGINE_SIZES
+from tmesh.core.tiers import refuse_fallback
 from tmesh.support.errors import NotSupported
 
 if TYPE_CHECKING:
@@ -130,9 +131,8 @@ class FixedMatrices:
             x.check()  # a bad operand is named first
             refuse_command(opcode, self._device.config)
         if not is_native and self._device._refuses_fallbacks:  # `model` refuses what a chip would
-            raise NotSupported(
-                f"x: the engine solves the sizes 2 and 4, not {x.order}; "
-                "tmesh.open_device would leave it to the host"
+            refuse_fallback(
+                self._device.name, f"the engine solves the sizes 2 and 4, not {x.order}"
             )
         if not diagonal and (spectra := self._solve_few(x, vectors, entropy)):
             return spectra
@@ -152,7 +152,7 @@ class FixedMatrices:
 
     def _run_pairs(self, *work: Any) -> tuple[IntArray, int, int]:
         if not self._device.has_command(Opcode.EVOLVE):
-            self._device._leave_to_host("unsupported")
+            self._device._count_fallback("unsupported")
             return TunedTensor(self._device.config).run_pairs(*work)
         evolve = functools.partial(self._device.run_command, Opcode.EVOLVE)
         return self._unit.run_pairs(*work) or run_pairs(evolve, *work)

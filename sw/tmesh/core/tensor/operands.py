@@ -116,7 +116,11 @@ def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -
     if height == width > 2 and 64 in sizes:
         return "k qubits have the size 2^k, and the core joins up to six qubits"
     if height == width > 4 or height == width == 3:
-        return "the core works on one or two qubits"
+        return (
+            "this call works on one or two qubits"
+            if 4 in sizes
+            else "this call takes single qubits"
+        )
     if rule is check_operator:
         return "a gate g on qubit 0 is np.kron(g, np.eye(2))" if height == width == 2 else ""
     if height == width == 2:

@@ -8,8 +8,9 @@ from scipy.spatial.transform import Rotation
 from scipy.stats import unitary_group
 
 import tmesh
+from tests.sw.consensus.teams.sections import SignedSwarm
 from tmesh import InvalidInput, NotSupported
-from tmesh.fusion import check_device
+from tmesh.fusion import check_device, collapse, encode_evidence
 
 U = unitary_group.rvs(4, random_state=1)
 A = np.array([[0.7, 0.2 - 0.1j], [0.2 + 0.1j, 0.3]])
@@ -74,7 +75,7 @@ def test_a_spectrum_that_no_engine_solves_is_refused_by_model_too(name, size, ch
 @pytest.mark.parametrize(("states", "operators"), [(2049, 1), (2, 257)])
 def test_a_call_beyond_the_memory_raises_and_leaves_the_core_usable(states, operators, chip):
     gates = unitary_group.rvs(4, size=operators, random_state=2)
-    with pytest.raises(NotSupported, match="holds 2,048 states and 256 different operators"):
+    with pytest.raises(NotSupported, match="needs over 2,048 states or 256 different operators"):
         chip.evolve_pairs(gates, [A] * states, [(0, 1)] * operators)
     np.testing.assert_allclose(chip.evolve_pairs(U, [A, B], [(0, 1)]), HALVES, atol=3e-4)
 
@@ -119,7 +120,40 @@ def test_frames_on_a_core_have_the_present_arithmetic(chip):
     assert ((found * found[0].inv()) * (truth * truth[0].inv()).inv()).magnitude().max() < 0.01
 
 
-def test_a_simulated_swarm_takes_a_core():
-    result = tmesh.run(tmesh.Scenario.shipped("transaction"), tmesh.open_core())
-    (answer,) = result.answers
-    assert answer.certificate.commits(answer.certificate.value.name)
+@pytest.mark.slow
+def test_the_chip_composes_the_rotations_of_a_large_mesh_itself(chip, caplog):
+    truth = Rotation.random(66, random_state=4)
+    pairs = np.array([(i, (i + step) % 66) for i in range(66) for step in (1, 2)])
+    turns = truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
+    found = tmesh.find_frames(pairs, turns, device=chip)
+    assert found.granted.all()
+    assert not caplog.records
+    on_model = tmesh.find_frames(pairs, turns)
+    np.testing.assert_array_equal(found.frames.as_quat(), on_model.frames.as_quat())
+
+
+@pytest.mark.slow
+def test_the_chip_glues_teams_and_collapses_reports(chip):
+    swarm = SignedSwarm([range(12), range(4, 16)])
+    glued = tmesh.glue(swarm.certify_all(), swarm.genesis, device=chip)
+    assert glued.granted.all()
+    assert glued.digest == tmesh.glue(swarm.certify_all(), swarm.genesis).digest
+    reports = {agent: encode_evidence(tmesh.Transaction("land", 0.8), agent) for agent in range(4)}
+    assert collapse(reports, 4, 1, chip).commits("land")
+
+
+def test_a_swarm_on_a_core_finds_frames_in_the_present_arithmetic():
+    scenario = tmesh.Scenario.shipped("gossip").varied(device="model")
+    on_core = tmesh.run(scenario, tmesh.open_core()).answers[0].certificate.verdict
+    for version in 4, 5:
+        named = tmesh.run(scenario.varied(rules={**scenario.rules, "arithmetic": version}))
+        assert (named.answers[0].certificate.verdict == on_core) == (version == 5)
+
+
+def test_a_closed_core_refuses_calls_but_keeps_its_counters():
+    with tmesh.open_core() as core:
+        core.kron(A, B)
+    for call in *(call for call, _ in CALLS.values()), lambda core: tmesh.fuse(["a"], device=core):
+        with pytest.raises(InvalidInput, match="this core is closed"):
+            call(core)
+    assert core.saturations == 0
