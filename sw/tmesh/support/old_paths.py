@@ -373,6 +373,7 @@ tmesh.swarm.runner → tmesh.simulation.swarm.event_loop: KILLING
 tmesh.swarm.runner → tmesh.support.garbage: COLLECT_AFTER
 tmesh.swarm.studies.measures → tmesh.legacy.rounds.model.campaign: EPOCHS play_rounds
 tmesh.swarm.studies.measures → tmesh.simulation.studies.measures: play_questions=play_messages
+tmesh.swarm.studies.measures → tmesh.simulation.swarm.sections: QUESTION_METRICS
 tmesh.swarm.tables → tmesh.legacy.first_release.states_file: TOLERANCE=_TOLERANCE
 tmesh.swarm.unused → tmesh.legacy.rounds.model.campaign: UNUSED_IN_ROUND_MODEL
 tmesh_hw.asic.library: Kind=CellType
