@@ -41,7 +41,7 @@ gossip: $(VENV)/.run ## five agents that agree on their frames
 mission: $(VENV)/.run ## the application: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
-test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (6 min)
+test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (5 min)
 	$(PYTEST) -m commission
 
 sim: setup ## the cocotb benches of the core (5 min); ALL=1 for those of every design (25 min), ONLY=relax for those with that word
