@@ -149,6 +149,7 @@ class Accelerator:
         if self._closing.is_set():
             return
         device = open_device(self._name, self._config, timeout=TIMEOUT)
+        device._logs_fallbacks = False
         try:
             if not self._protocol.accepts_device(device.config):
                 bits, wanted = device.config.f, self._protocol.f

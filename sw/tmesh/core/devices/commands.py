@@ -55,6 +55,8 @@ class TensorCore:
     saturations = 0
     #: Whether a call raises if the engine cannot compute it. `tmesh.TensorEngine` sets this.
     _refuses_fallbacks = False
+    #: Whether a fallback is logged. A node clears this, since it logs and counts whole jobs.
+    _logs_fallbacks = True
 
     def __init__(self, config: str | CoreConfig = "default") -> None:
         self.config = core_config(config)
@@ -323,7 +325,7 @@ class TensorCore:
         if self._refuses_fallbacks:
             refuse_fallback(self.name, self._explain_fallback(cause))
         self.fallbacks[cause] += 1
-        if self.name not in ("model", "reference"):  # these are the host
+        if self._logs_fallbacks and self.name not in ("model", "reference"):  # these are the host
             log_fallback(self.name, cause)
 
     def _explain_fallback(self, cause: str) -> str:
