@@ -31,8 +31,15 @@ assert weigh.run(device).is_right
 """
 
 
+#: Some programs open an older engine on purpose. Any other warning fails their test.
+PREAMBLE = """
+import logging, sys, numpy as np, tmesh
+logging.getLogger("tmesh.tiers").setLevel("ERROR")
+"""
+
+
 def run_python(program, **settings):
-    command = [sys.executable, "-c", f"import sys, numpy as np, tmesh\n{program}"]
+    command = [sys.executable, "-c", PREAMBLE + program]
     done = subprocess.run(command, env=os.environ | settings, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
 
