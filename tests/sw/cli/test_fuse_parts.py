@@ -234,7 +234,8 @@ def corrupt_intel(run_length: int) -> tuple[list[str], np.ndarray]:
     return lines, yaws
 
 
-@pytest.mark.parametrize("device", ["model", pytest.param("verilator", marks=pytest.mark.slow)])
+@pytest.mark.long_cases(device=["verilator"])
+@pytest.mark.parametrize("device", ["model", "verilator"])
 @pytest.mark.parametrize("run_length", [1, 5])
 def test_intel_gets_right_frames_despite_false_closures(run_length, device):
     lines, yaws = corrupt_intel(run_length)
