@@ -1,5 +1,6 @@
 """`tmesh layout`. A stand-in runs its scripts in Tcl; only the long tests need OpenROAD."""
 
+import dataclasses
 import json
 import os
 import re
@@ -85,6 +86,33 @@ def test_the_scripts_name_only_cells_and_layers_that_the_process_has(name, folde
     assert named <= known
     libraries = set(re.findall(r"read_liberty (.*)", calls))
     assert libraries == {str(process.find_liberty(corner)) for corner in process.corners}
+
+
+@pytest.mark.parametrize(
+    ("is_large", "utilisation", "top_layer"),
+    [(False, 55, 7), (True, 35, 9)],
+    ids=["small", "large"],
+)
+def test_only_a_large_block_gets_more_room_and_new_buffers(
+    is_large: bool,
+    utilisation: int,
+    top_layer: int,
+    folder: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    if is_large:
+        large = dataclasses.replace(PROCESSES["asap7"], large_cells=100)
+        monkeypatch.setitem(PROCESSES, "asap7", large)
+    (folder / "calls.txt").unlink()
+    assert main(["layout", BLOCK, "--process=asap7", "--until=global", f"--folder={folder}"]) == 0
+    stages, calls = list_run_stages(capsys), (folder / "calls.txt").read_text()
+    repairs = stages[stages.index("clock") + 1 : stages.index("hold-slow")]
+    assert repairs == (["repeaters", "rebuffer"] if is_large else ["setup"])
+    assert f"initialize_floorplan -utilization {utilisation} " in calls
+    assert f"set_routing_layers -signal M2-M{top_layer} " in calls
+    described = set(re.findall(r"set_layer_rc -layer (\w+)", calls))
+    assert described == {f"M{layer}" for layer in range(1, top_layer + 1)}
 
 
 def test_no_repair_sees_a_clock_tree_without_its_wires(finished):

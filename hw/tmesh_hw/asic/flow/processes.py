@@ -1,6 +1,7 @@
 """The processes in which a block can be laid out, and where their files lie."""
 
 import dataclasses
+import math
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -23,6 +24,8 @@ class Process:
     gds, layer_map: the cells' shapes, and the layers' numbers, if the process has a foundry.
     unit: the nanoseconds of the Liberty files' unit of time.
     default_mhz: the clock that a layout aims at, unless the user names one.
+    large_cells: a block of more cells is large. `name`_large.tcl gives its wires more room, and
+        other stages buffer them.
 
     Files are given as patterns, and may lie anywhere in the `folder`.
     """
@@ -38,6 +41,7 @@ class Process:
     extraction_rules: str
     unit: float
     default_mhz: float
+    large_cells: float = math.inf
     has_antenna_rules: bool = False
     gds: str = ""
     layer_map: str = ""
@@ -98,6 +102,7 @@ ASAP7 = Process(
     extraction_rules="rcx_patterns.rules",
     unit=1e-3,
     default_mhz=1600,
+    large_cells=350_000,  # between one lane of `tensor-step` and two
 )
 
 PROCESSES = {process.name: process for process in (SG13G2, ASAP7)}

@@ -5,6 +5,8 @@
     synthesis → place → clock → setup → hold → global → detail → extract
                                                   │                 │
                         export, timing, simulation, power, artwork ←┘
+
+A large block has the stages repeaters and rebuffer instead of setup.
 """
 
 import hashlib
@@ -24,7 +26,7 @@ from tmesh_hw.asic.flow.bench import LayoutBench, PortTiming
 from tmesh_hw.asic.flow.delay_simulator import DelaySimulator
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
 from tmesh_hw.asic.flow.progress import StageRunner
-from tmesh_hw.asic.flow.readers import read_delays, read_netlist
+from tmesh_hw.asic.flow.readers import read_delays, read_figures, read_netlist
 from tmesh_hw.asic.flow.summary import LayoutReport, read_report, read_timing
 from tmesh_hw.asic.flow.traffic import draw_traffic
 from tmesh_hw.asic.library import read_cells
@@ -94,7 +96,8 @@ class _Flow:
         if self._job.until == "synthesis":
             self._time_corners(wires="")
             return
-        for script in "place", "clock", "setup":
+        repairs = ["repeaters", "rebuffer"] if self._is_large else ["setup"]
+        for script in "place", "clock", *repairs:
             self._change_layout(script)
         for corner in reversed(list(self._process.corners)):
             self._change_layout("hold", corner=corner, name=f"hold-{corner}")
@@ -120,6 +123,11 @@ class _Flow:
     @property
     def _has_gds(self) -> bool:
         return self._job.until == "detail" and bool(self._process.gds)
+
+    @property
+    def _is_large(self) -> bool:
+        (cells,) = read_figures(self._folder / "synthesis.json", "cells")
+        return cells > self._process.large_cells
 
     def _discard_unmade_products(self) -> None:
         for name in _PRODUCTS:
@@ -180,7 +188,8 @@ class _Flow:
             "input": self._database,
             **further_settings,
         }
-        text = openroad.compose_script(["common", process.name, script], settings)
+        overrides = [f"{process.name}_large"] if self._is_large else []
+        text = openroad.compose_script(["common", process.name, *overrides, script], settings)
 
         def work() -> None:
             path = self._folder / f"{name}.tcl"
