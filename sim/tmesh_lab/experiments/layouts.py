@@ -20,6 +20,7 @@ JOBS = (
     LayoutJob("tensor-step interval=16", "asap7", mhz=1800),
     LayoutJob("tensor-step", "asap7", "synthesis"),
     LayoutJob("tensor-step", "asap7", "global"),
+    LayoutJob("tensor-step lanes=2", "asap7", "global", mhz=1500),
 )
 
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.
