@@ -35,7 +35,8 @@ def asic(
         bool,
         typer.Option(
             "--routed",
-            help="Lay out the manual's designs instead, for hours, and compare the step with C.",
+            help="Lay out the manual's designs instead, or the named ones of them, for hours. "
+            "Compare the step with C.",
         ),
     ] = False,
 ) -> None:
@@ -49,12 +50,12 @@ def asic(
     from tmesh_hw.asic.report import BLOCKS, layouts, report
 
     if routed:
-        if blocks or layout or picture or glitches:
-            raise InvalidInput("--routed has its own designs; for another, run tmesh layout")
+        if layout or picture or glitches:
+            raise InvalidInput("--routed takes neither --layout, --picture nor --glitches")
         from tmesh_lab.experiments.layouts import report_layouts
 
         check_outputs(json_path)
-        write_json(json_path, report_layouts())
+        write_json(json_path, report_layouts(blocks or ()))
         return
     if layout is not None:
         if picture:

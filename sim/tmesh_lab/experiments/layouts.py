@@ -2,9 +2,10 @@
 
 import dataclasses
 import sys
+from collections.abc import Sequence
 from typing import Any
 
-from tmesh.support.errors import ToolError
+from tmesh.support.errors import InvalidInput, ToolError
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
 from tmesh_hw.asic.flow.stages import lay_out
 from tmesh_hw.asic.flow.summary import LayoutReport
@@ -31,10 +32,22 @@ _TURNS = 50
 _CORE_WATTS = 3
 
 
-def report_layouts() -> dict[str, Any]:
-    """Lay out each of `JOBS`, or resume it. Print Markdown tables, and return their figures."""
+def select_jobs(blocks: Sequence[str]) -> list[LayoutJob]:
+    """Return those of `JOBS` that lay out one of the `blocks`, or all of them for none."""
+    known = list(dict.fromkeys(job.block for job in JOBS))
+    for block in blocks:
+        if block not in known:
+            raise InvalidInput(
+                f"--routed has the designs {', '.join(map(repr, known))}; "
+                f"for {block!r}, run tmesh layout"
+            )
+    return [job for job in JOBS if job.block in blocks or not blocks]
+
+
+def report_layouts(blocks: Sequence[str] = ()) -> dict[str, Any]:
+    """Lay out or resume the jobs of `blocks`. Print Markdown tables, and return their figures."""
     reports = []
-    for job in JOBS:
+    for job in select_jobs(blocks):
         report = lay_out(job, job.name_folder(), lambda line: print(line, file=sys.stderr))
         # A layout that only misses its clock works at a lower one. The table shows both.
         if faults := [text for text in report.failures if not text.startswith("setup")]:
