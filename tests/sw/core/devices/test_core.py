@@ -116,8 +116,10 @@ def test_frames_on_a_core_have_the_present_arithmetic(chip):
     assert tmesh.fuse(evidence, device=chip).verdict == tmesh.fuse(evidence, arithmetic=5).verdict
     pairs = [(i, j) for i in range(4) for j in range(i)]
     turns = Rotation.concatenate([links[i][j] for i, j in pairs])
-    found = tmesh.find_frames(pairs, turns, device=chip).frames
-    assert ((found * found[0].inv()) * (truth * truth[0].inv()).inv()).magnitude().max() < 0.01
+    solution = tmesh.find_frames(pairs, turns, device=chip).frames
+    assert (
+        (solution * solution[0].inv()) * (truth * truth[0].inv()).inv()
+    ).magnitude().max() < 0.01
 
 
 @pytest.mark.slow
@@ -125,11 +127,11 @@ def test_the_chip_composes_the_rotations_of_a_large_mesh_itself(chip, caplog):
     truth = Rotation.random(66, random_state=4)
     pairs = np.array([(i, (i + step) % 66) for i in range(66) for step in (1, 2)])
     turns = truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
-    found = tmesh.find_frames(pairs, turns, device=chip)
-    assert found.granted.all()
+    solution = tmesh.find_frames(pairs, turns, device=chip)
+    assert solution.granted.all()
     assert not caplog.records
     on_model = tmesh.find_frames(pairs, turns)
-    np.testing.assert_array_equal(found.frames.as_quat(), on_model.frames.as_quat())
+    np.testing.assert_array_equal(solution.frames.as_quat(), on_model.frames.as_quat())
 
 
 @pytest.mark.slow

@@ -22,7 +22,7 @@ from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK, mark_weak
 MAX_DISTANCE = 0.01
 
 #: A circuit is checked if it has a weak gate, or more gates than this. A strong gate can hide a
-#: weak rotation, as in a spin echo, and so many of those lose at most the trace distance 0.05.
+#: weak rotation, as in a spin echo, and the worst known circuit of this length errs by about 0.05.
 FEW_GATES = 200
 
 #: A loop of calls keeps the share by which one call misses its change of the state. A greater
