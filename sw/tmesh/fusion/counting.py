@@ -90,7 +90,9 @@ class CountingCore:
         self.has_searched = False
         self.sweeps = 0
         # A core from `open_core` may leave no product to the host, whatever the mesh's size.
-        self._always_conjugates = device._refuses_fallbacks and not device.has_compose
+        # A program's own device may lack the flag.
+        is_strict = getattr(device, "_refuses_fallbacks", False)
+        self._always_conjugates = is_strict and not device.has_compose
         self._composes_by_conjugation = self._always_conjugates
 
     def expect_mesh(self, agents: int) -> None:
