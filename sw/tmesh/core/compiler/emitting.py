@@ -38,35 +38,60 @@ if hasattr(os, "register_at_fork"):
     )
 
 
-def _define_operator(name: str) -> Callable[["Symbol", "Symbol | int"], "Symbol"]:
-    def emit(a: "Symbol", b: "Symbol | int") -> "Symbol":
+def _define_operator(name: str) -> Callable[["Symbol", "Symbol | float"], "Symbol"]:
+    def emit(a: "Symbol", b: "Symbol | float") -> "Symbol":
         code = a.code
-        return Symbol(code, getattr(code.builder, name)(a.value, code.convert(b, a.value.type)))
+        operands = a.value, code.convert(b, a.value.type)
+        if a.is_float:
+            return Symbol(code, getattr(code.builder, f"f{name}")(*operands, flags=["contract"]))
+        return Symbol(code, getattr(code.builder, name)(*operands))
 
     return emit
 
 
 class Symbol:
-    """An integer, a vector of integers, or an array. A result has the left operand's type."""
+    """A number, a vector of numbers, or an array. A result has the left operand's type.
+
+    A processor may fuse a product of floats with a sum, so only exact products give fixed bits.
+    """
 
     def __init__(self, code: "Routine", value: Any, ndim: int = 0) -> None:
         self.code, self.value, self.ndim = code, value, ndim
 
-    __add__, __sub__, __mul__ = map(_define_operator, ("add", "sub", "mul"))
+    __add__, __sub__, __mul__, __truediv__ = map(_define_operator, ("add", "sub", "mul", "div"))
     __and__, __or__, __xor__ = map(_define_operator, ("and_", "or_", "xor"))
     __lshift__, __rshift__ = map(_define_operator, ("shl", "ashr"))
 
-    def __gt__(self, other: "Symbol | int") -> "Symbol":
+    @property
+    def is_float(self) -> bool:
+        """Whether this is a float, or a vector of floats. Only those can be divided."""
+        return bool(getattr(self.value.type, "element", self.value.type) == FLOAT)
+
+    def __gt__(self, other: "Symbol | float") -> "Symbol":
+        builder = self.code.builder
+        compare = builder.fcmp_ordered if self.is_float else builder.icmp_signed
         right = self.code.convert(other, self.value.type)
-        return Symbol(self.code, self.code.builder.icmp_signed(">", self.value, right))
+        return Symbol(self.code, compare(">", self.value, right))
+
+    def __abs__(self) -> "Symbol":
+        """Return the magnitude of a float."""
+        return Symbol(self.code, self.code.call("fabs.f64", self.value))
+
+    def __round__(self) -> "Symbol":
+        """Round a float as ``np.rint`` does."""
+        return Symbol(self.code, self.code.call("rint.f64", self.value))
 
     def equals(self, other: "Symbol") -> "Symbol":
         """Return the condition that two integers are equal."""
         return Symbol(self.code, self.code.builder.icmp_signed("==", self.value, other.value))
 
+    def load(self, index: "Symbol | int") -> "Symbol":
+        """Load an element as it is."""
+        return Symbol(self.code, self.code.builder.load(self.skip(index).value, align=1))
+
     def __getitem__(self, index: "Symbol | int") -> "Symbol":
         """Load a vector as it is, and any number as int64."""
-        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=1))
+        loaded = self.load(index)
         is_vector = isinstance(loaded.value.type, ir.VectorType)
         return loaded if is_vector else Symbol(self.code, self.code.convert(loaded, INT64))
 
@@ -98,6 +123,8 @@ class Routine:
     def __init__(self, parameters: Sequence[Any]) -> None:
         function = ir.Function(ir.Module(), ir.FunctionType(INT64, parameters), machine_code.ENTRY)
         function.attributes.add("nounwind")
+        # Otherwise a spilled vector may straddle two lines of the cache, which costs up to 15 %.
+        function.attributes.alignstack = 64
         self.builder = ir.IRBuilder(function.append_basic_block())
         self.processor = find_processor()
 
@@ -107,7 +134,9 @@ class Routine:
             return Symbol(self, self.builder.alloca(element, count))
 
     @contextlib.contextmanager
-    def loop(self, start: Symbol | int, stop: Symbol | int, step: int = 1) -> Iterator[Symbol]:
+    def loop(
+        self, start: Symbol | int, stop: Symbol | int, step: Symbol | int = 1
+    ) -> Iterator[Symbol]:
         """Repeat the instructions of a ``with`` block for each index of a range."""
         builder = self.builder
         first, end = (Symbol(self, self.convert(bound, INT64)) for bound in (start, stop))
@@ -158,6 +187,10 @@ class Routine:
         function = self.builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=kind)
         self.builder.call(function, arguments)
 
+    def shift_one(self, bits: Symbol) -> Symbol:
+        """Return 2 to the power of `bits`."""
+        return Symbol(self, INT64(1)) << bits
+
     def minimum(self, a: Symbol, b: Symbol | int) -> Symbol:
         """Return the lesser of two integers."""
         return Symbol(self, self.call("smin.i64", a.value, self.convert(b, INT64)))
@@ -168,7 +201,7 @@ class Routine:
 
     # The remaining methods return LLVM's own values.
 
-    def convert(self, x: Symbol | int, kind: Any) -> Any:
+    def convert(self, x: Symbol | float, kind: Any) -> Any:
         """Convert `x` to the type `kind`. A number fills all lanes of a vector."""
         if not isinstance(x, Symbol):
             return make_constant(kind, x)

@@ -258,8 +258,11 @@ class DatagramLink(Link):
         padding = self._trials[0] - len(words)
         trial = header._replace(position=header.position - padding)
         question = header._replace(kind=Kind.AGAIN, position=header.position + len(words))
-        padded = np.pad(words, [(padding, 0), (0, 0)]), np.pad(last, (padding, 0))
-        return encode_datagrams(trial, *padded) + encode_datagrams(question, *self._nothing)
+        words, last = (
+            np.concatenate([np.zeros((padding, *array.shape[1:]), array.dtype), array])
+            for array in (words, last)
+        )
+        return encode_datagrams(trial, words, last) + encode_datagrams(question, *self._nothing)
 
     def _read(self, transport: Transport, words: Words, last: Bools, replies: memoryview) -> bytes:
         try:

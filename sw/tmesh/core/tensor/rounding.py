@@ -9,7 +9,9 @@ from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor import operands, packing, results
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.joint import states as joint_states
 from tmesh.core.tensor.operands import MatrixOperand, Rule
+from tmesh.core.tensor.pairs import mark_weak
 from tmesh.support.errors import InvalidInput
 
 
@@ -29,6 +31,10 @@ class Rounding:
                 rounded = _round_operator(u.array.tobytes(), u.rule, self.q)
                 return u.flatten(rounded.reshape(*u.array.shape, 2))
         return self._round(u)
+
+    def round_gates(self, u: MatrixOperand, share: float) -> tuple[IntArray, int]:
+        """Return `round_operators`, and the number of gates that `pairs.mark_weak` marks."""
+        return self.round_operators(u), int(np.count_nonzero(mark_weak(u.array, share)))
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         """Return Hermitian matrices (m, 4, 4, 2). `keep` is the qubit of a partial trace."""
@@ -52,6 +58,14 @@ class Rounding:
     def check_joint_states(self, x: MatrixOperand) -> ComplexArray:
         """Return the joint states (m, n, n) to compute with. They are not rounded yet."""
         return x.flatten(x.check())
+
+    def round_joint_states(self, x: ComplexArray) -> IntArray:
+        """Return checked joint states as tensors (m, 4, …, 4)."""
+        return joint_states.round_states(x)
+
+    def convert_joint_states(self, tensors: IntArray) -> ComplexArray:
+        """Convert tensors (m, 4, …, 4) to joint states (m, n, n)."""
+        return joint_states.convert_states(tensors)
 
     def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
         """Round `x` straight into packets' `bodies`, or return False for `round_triangles`."""

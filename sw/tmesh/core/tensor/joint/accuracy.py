@@ -16,7 +16,7 @@ from tmesh.core.tensor.golden.reference import dagger, trace
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, count_qubits, round_states
 from tmesh.core.tensor.operands import STATE_DRIFT
-from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK, mark_weak
+from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK
 
 #: A result gets a warning beyond this trace distance from the exact one.
 MAX_DISTANCE = 0.01
@@ -40,11 +40,20 @@ SWALLOWED = (
 )
 
 
-def describe_circuit_error(gates: GateOperand, x: ComplexArray, y: ComplexArray) -> str | None:
-    """Return a warning if `y` (m, n, n) is no good result of the `gates` on the states `x`."""
+def find_weak_share(qubits: int) -> float:
+    """Return the limit for `pairs.mark_weak`. Each further qubit halves what a gate moves."""
+    return WEAK * FORMAT.lsb * 2.0 ** (qubits - 2)
+
+
+def describe_circuit_error(
+    gates: GateOperand, weak: int, x: ComplexArray, y: ComplexArray
+) -> str | None:
+    """Return a warning if `y` (m, n, n) is no good result of the `gates` on the states `x`.
+
+    `weak` is the number of weak gates.
+    """
     operators = gates.matrices.array
     size = x.shape[-1]
-    weak = _count_weak_gates(operators, count_qubits(size))
     is_short = len(operators) <= FEW_GATES
     has_many_weak = 4 * weak > len(operators)
     if weak or not is_short:
@@ -65,20 +74,16 @@ def describe_circuit_error(gates: GateOperand, x: ComplexArray, y: ComplexArray)
     return None
 
 
-def describe_weak_hyperedges(gates: GateOperand, hyperedges: IntArray, repeats: int) -> str | None:
+def describe_weak_hyperedges(
+    gates: GateOperand, weak: int, hyperedges: IntArray, repeats: int
+) -> str | None:
     """Return a warning by the rule of `pairs.describe_drift`. Float64 would be too slow here."""
-    weak = _count_weak_gates(gates.matrices.array, hyperedges.shape[1])
     if not weak:
         return None
     visits = int(np.bincount(hyperedges.ravel()).max()) * repeats
     if weak < len(gates.pairs) and weak * visits <= MAX_WEAK_STEPS / FORMAT.lsb:
         return None
     return f"evolve_hyperedges: gates are so weak that rounding may swallow their effect: {_ADVICE}"
-
-
-def _count_weak_gates(operators: ComplexArray, qubits: int) -> int:
-    """Count the gates near the identity. Each further qubit halves the entries that they move."""
-    return int(np.count_nonzero(mark_weak(operators, WEAK * FORMAT.lsb * 2 ** (qubits - 2))))
 
 
 def _multiply_gates(gates: GateOperand, size: int) -> ComplexArray:

@@ -1,5 +1,6 @@
 """The calls on joint states in Q(2,16), for every exact device."""
 
+import functools
 import logging
 from typing import TYPE_CHECKING
 
@@ -9,7 +10,7 @@ from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor
 from tmesh.core.tensor.joint import accuracy
 from tmesh.core.tensor.joint.gates import GateOperand
-from tmesh.core.tensor.joint.states import FORMAT, convert_states, round_states
+from tmesh.core.tensor.joint.states import FORMAT, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.pairs import mark_strays
 from tmesh.core.tensor.rounding import Rounding
@@ -32,16 +33,17 @@ class FixedJoints:
         self._warnings = warnings
 
     def apply_gates(self, gates: GateOperand, states: MatrixOperand) -> ComplexArray:
-        x = self._choose_rounding().check_joint_states(states)
-        rounded = self._round_gates(gates)
-        tensors = round_states(x)
+        rounding = self._rounding
+        x = rounding.check_joint_states(states)
+        rounded, weak = self._round_gates(gates, count_qubits(states.order))
+        tensors = rounding.round_joint_states(x)
         if not (gates.pairs and len(x)):
-            return convert_states(tensors)
+            return rounding.convert_joint_states(tensors)
         tensors, saturated = self._unit.run_gates(rounded, tensors)
-        y = convert_states(tensors)
+        y = rounding.convert_joint_states(tensors)
         if saturated:
             self._report_overflow("apply_gates")
-        elif message := accuracy.describe_circuit_error(gates, x, y):
+        elif message := accuracy.describe_circuit_error(gates, weak, x, y):
             # A loop of short calls would repeat that one warning without end.
             warn = self._warn_once if message == accuracy.SWALLOWED else log.warning
             warn(message)
@@ -50,22 +52,25 @@ class FixedJoints:
     def evolve_hyperedges(
         self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
-        rounded = self._round_gates(gates)
-        rounding = self._choose_rounding()
+        rounded, weak = self._round_gates(gates, hyperedges.shape[1])
+        rounding = self._rounding
         qubits = rounding.round_triangles(states)
         if repeats:
             connected = joint.connect_gates(rounded)
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
-            self._warn_once(accuracy.describe_weak_hyperedges(gates, hyperedges, repeats))
+            self._warn_once(accuracy.describe_weak_hyperedges(gates, weak, hyperedges, repeats))
         return rounding.convert_triangles(qubits)
 
-    def _round_gates(self, gates: GateOperand) -> joint.Gates:
-        operators = self._choose_rounding().round_operators(gates.matrices)
-        return joint.Gates(operators, gates.pairs, gates.members)
+    def _round_gates(self, gates: GateOperand, qubits: int) -> tuple[joint.Gates, int]:
+        """Return the rounded `gates`, and count those that are weak among so many `qubits`."""
+        share = accuracy.find_weak_share(qubits)
+        operators, weak = self._rounding.round_gates(gates.matrices, share)
+        return joint.Gates(operators, gates.pairs, gates.members), weak
 
-    def _choose_rounding(self) -> Rounding:
+    @functools.cached_property
+    def _rounding(self) -> Rounding:
         """Round as for a long batch, since even a short call has loaded the compiler."""
         if not self._unit.is_worth_compiling(Opcode.EVOLVE, FEW_MATRICES + 1):
             return Rounding(FORMAT)

@@ -1,5 +1,6 @@
 """Checks a user's gates, and plans those of interference."""
 
+import contextlib
 import functools
 import itertools
 from collections.abc import Sequence
@@ -23,7 +24,7 @@ GateList = Sequence[tuple[npt.ArrayLike, Sequence[int]]]
 
 
 #: The types of matrices that need no conversion.
-_PLAIN_TYPES = np.dtype(np.complex128), np.dtype(np.float64)
+_PLAIN_TYPES = {np.dtype(np.complex128), np.dtype(np.float64)}
 
 
 class GateOperand(NamedTuple):
@@ -59,12 +60,19 @@ def read_gates(gates: object, qubits: int) -> GateOperand:
     if 1 in map(len, distinct):
         matrices = [matrix if len(matrix) == 4 else _widen_gate(matrix) for matrix in matrices]
         targets = joint.choose_pairs(targets)
-    stack = np.array(matrices, dtype=np.complex128).reshape(-1, 4, 4)
+    stack = _stack_gates(matrices)
     return GateOperand(
-        operands.read("gates", stack, FORMAT, operands.check_operator, 4),
+        MatrixOperand("gates", stack, FORMAT, operands.check_operator, (len(stack),)),
         targets,
-        sorted(set(itertools.chain(*distinct))),
+        sorted(set().union(*distinct)),
     )
+
+
+def _stack_gates(matrices: list[Any]) -> ComplexArray:
+    """Return 4×4 `matrices` of the `_PLAIN_TYPES` as one array. Joining bytes is fastest."""
+    with contextlib.suppress(TypeError, ValueError):  # a matrix is real, or not contiguous
+        return np.frombuffer(bytearray().join(matrices), np.complex128).reshape(len(matrices), 4, 4)
+    return np.array(matrices, dtype=np.complex128)
 
 
 def _split_plain(entries: list[Any], qubits: int) -> tuple[list[Any], list[Any]] | None:
@@ -72,23 +80,17 @@ def _split_plain(entries: list[Any], qubits: int) -> tuple[list[Any], list[Any]]
 
     This is many times faster than `_check_gate`.
     """
-    shapes = _list_shapes(qubits)
-    matrices = []
-    targets = []
-    for entry in entries:
-        if type(entry) is not tuple or len(entry) != 2:
-            return None
-        matrix, target = entry
-        if type(matrix) is not np.ndarray or type(target) is not tuple:
-            return None
-        for qubit in target:
-            if type(qubit) is not int:
-                return None
-        if matrix.dtype not in _PLAIN_TYPES or matrix.shape != shapes.get(target):
-            return None
-        matrices.append(matrix)
-        targets.append(target)
-    return matrices, targets
+    if set(map(type, entries)) != {tuple} or set(map(len, entries)) != {2}:
+        return None
+    matrices, targets = map(list, zip(*entries, strict=True))
+    is_plain = (
+        set(map(type, matrices)) == {np.ndarray}
+        and set(map(type, targets)) == {tuple}
+        and set(map(type, itertools.chain.from_iterable(targets))) == {int}
+        and {matrix.dtype for matrix in matrices} <= _PLAIN_TYPES
+        and [matrix.shape for matrix in matrices] == list(map(_list_shapes(qubits).get, targets))
+    )
+    return (matrices, targets) if is_plain else None
 
 
 @functools.cache

@@ -20,7 +20,7 @@ MAX_QUBITS = 6
 SIZES = tuple(2 << n for n in range(MAX_QUBITS))
 
 #: An entry keeps so many bits below its LSB, until the sums of a tensor's numbers are rounded.
-_GUARD_BITS = 24
+GUARD_BITS = 24
 
 #: Replaces the last two numbers of an axis by their sum and their difference; and two axes' alike.
 _BUTTERFLY = np.array([[1.0, 0, 0, 0], [0, 1, 0, 0], [0, 0, 1, 1], [0, 0, 1, -1]])
@@ -35,10 +35,10 @@ def count_qubits(size: int) -> int:
 def round_states(x: ComplexArray) -> IntArray:
     """Return checked states (m, 2^k, 2^k) as tensors (m, 4, …, 4) in Q(2,16)."""
     qubits = count_qubits(x.shape[-1])
-    places, signs = _list_entries(qubits)
+    places, signs = list_entries(qubits)
     numbers = (x.real + x.imag).reshape(len(x), len(places)).take(places, axis=1)
-    sums = _add_butterflies(np.rint(numbers * 2.0 ** (FRACTION + _GUARD_BITS)), qubits)
-    tensors = np.rint(sums * signs * 2.0**-_GUARD_BITS).astype(np.int64)
+    sums = _add_butterflies(np.rint(numbers * 2.0 ** (FRACTION + GUARD_BITS)), qubits)
+    tensors = np.rint(sums * signs * 2.0**-GUARD_BITS).astype(np.int64)
     if not FORMAT.holds(tensors):  # only the tolerance of the coarsest devices admits such a state
         raise InvalidInput("x has too many negative eigenvalues: clip them to 0")
     return tensors.reshape(len(x), *[4] * qubits)
@@ -47,7 +47,7 @@ def round_states(x: ComplexArray) -> IntArray:
 def convert_states(tensors: IntArray) -> ComplexArray:
     """Return `tensors` (m, 4, …, 4) as matrices (m, 2^k, 2^k). Nothing is rounded."""
     qubits = tensors.ndim - 1
-    places, scales = _list_numbers(qubits)
+    places, scales = list_numbers(qubits)
     numbers = tensors.reshape(len(tensors), len(places)) * scales
     sums = _add_butterflies(numbers, qubits).take(places, axis=1)
     sums = sums.reshape(len(tensors), 1 << qubits, 1 << qubits)
@@ -67,7 +67,7 @@ def _add_butterflies(numbers: FloatArray, qubits: int) -> FloatArray:
 
 
 @functools.cache
-def _list_entries(qubits: int) -> tuple[IntArray, FloatArray]:
+def list_entries(qubits: int) -> tuple[IntArray, FloatArray]:
     """Return the entry of a matrix from which each number of its tensor starts, and its sign.
 
     Re X is symmetric and Im X antisymmetric, so their sum holds all of X. Each qubit that takes
@@ -82,8 +82,8 @@ def _list_entries(qubits: int) -> tuple[IntArray, FloatArray]:
 
 
 @functools.cache
-def _list_numbers(qubits: int) -> tuple[IntArray, FloatArray]:
-    """Reverse `_list_entries`. The factors turn a tensor into half of the sum Re X + Im X."""
-    places, signs = _list_entries(qubits)
+def list_numbers(qubits: int) -> tuple[IntArray, FloatArray]:
+    """Reverse `list_entries`. The factors turn a tensor into half of the sum Re X + Im X."""
+    places, signs = list_entries(qubits)
     scales = functools.reduce(np.kron, [np.array([1, 1, 0.5, 0.5])] * qubits)
     return np.argsort(places), signs * scales * FORMAT.lsb / 2

@@ -1,27 +1,34 @@
 """The work of `tmesh.core.tensor.golden.joint.apply_gates`, with a whole circuit in one kernel.
 
-The lowest three bits of a number's index choose its lane. If a gate needs one of them, the kernel
-exchanges it with a higher bit before the gate, and back after it.
+A *block* of states passes all gates before the next one starts. The lowest three bits of a number's
+address choose its lane, and a gate cannot use those. If it needs one, the kernel exchanges it with
+the higher bit whose next use is furthest away. So each bit of an index has a changing *place* in
+the address.
 """
 
 import functools
 import itertools
+import operator
 
 import numpy as np
 from llvmlite import ir
 
 from tmesh.core.compiler.emitting import FLOAT, INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.helpers import allocate_aligned
 from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.joint import Gates
+from tmesh.core.tensor.joint.states import MAX_QUBITS
 from tmesh.core.tensor.tuned import tiles
 from tmesh.core.tensor.tuned.tiles import DESCRIPTION, LANE_BITS, TILES_PER_CALL
 
-#: A *block* of states passes all gates before the next one starts. It needs a tile for each lane.
-#: Small states share a block that fills half of the processor's first cache.
+#: A block needs a tile for each lane. Small states share a block that fills half of the processor's
+#: first cache.
 _MIN_BLOCK_BITS = LANE_BITS + 4
 _SHARED_BLOCK_BITS = 11
+_MAX_BLOCK_BITS = 2 * MAX_QUBITS
+
+_INTEGERS = ir.VectorType(INT64, GROUP)
+_FLOATS = ir.VectorType(FLOAT, GROUP)
 
 
 def run_gates(gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
@@ -29,67 +36,153 @@ def run_gates(gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
     qubits = states.ndim - 1
     all_bits = (states.size - 1).bit_length()
     bits = max(min(all_bits, _SHARED_BLOCK_BITS), _MIN_BLOCK_BITS, 2 * qubits)
-    # The states of one block take the lowest bits, so that few gates need an exchange.
-    width = 1 << bits - 2 * qubits
-    padded = np.zeros((-(-len(states) // width) * width, 4**qubits), dtype=np.int64)
-    padded[: len(states)] = states.reshape(len(states), -1)
-    columns = padded.reshape(-1, width, 4**qubits).swapaxes(1, 2)
-    blocks = allocate_aligned(columns.shape, np.float64)
-    blocks[:] = columns
+    count = len(gates.pairs)
+    pairs = np.fromiter(itertools.chain.from_iterable(gates.pairs), np.int64, 2 * count)
+    circuit = qubits, count, pairs, gates.operators / tiles.ONE
 
-    steps = _tabulate_steps(qubits, bits).take([qubits * i + j for i, j in gates.pairs], axis=0)
-    circuit = len(steps), steps, gates.operators / tiles.ONE
-    tiles_per_block = len(steps) << bits - 4
-    size = 1 + TILES_PER_CALL // tiles_per_block
+    numbers = states.flatten()
+    scratch = np.empty((1 << bits) + GROUP), np.empty(1 << bits, np.int64)
+    size = (1 + TILES_PER_CALL // (count << bits - 4)) << bits
     flags = 0
-    for start in range(0, len(blocks), size):
-        piece = blocks[start : start + size]
-        is_long = len(piece) * tiles_per_block >= ROWS_PER_JOB
-        flags += _run_circuit(*circuit, len(piece), 1 << bits, piece, is_long=is_long)
-    columns[:] = blocks
-    return padded[: len(states)].reshape(states.shape), flags > 0
-
-
-@functools.cache
-def _tabulate_steps(qubits: int, bits: int) -> IntArray:
-    """Describe the tiles of each pair of `qubits`, in a block with so many `bits` of the index.
-
-    Each row ends with the value of the bit that replaces each of the lanes' bits, or with 0.
-    """
-    steps = np.zeros((qubits, qubits, DESCRIPTION + LANE_BITS), dtype=np.int64)
-    for pair in itertools.permutations(range(qubits), 2):
-        needed = [bits - 2 * qubit - n for qubit in pair for n in (1, 2)]
-        free = (bit for bit in range(LANE_BITS, bits) if bit not in needed)
-        moved = {bit: next(free) for bit in needed if bit < LANE_BITS}
-        steps[pair][:DESCRIPTION] = tiles.describe_tiles([moved.get(bit, bit) for bit in needed])
-        for bit, replacement in moved.items():
-            steps[pair][DESCRIPTION + bit] = 1 << replacement
-    return steps.reshape(qubits * qubits, -1)
+    for start in range(0, len(numbers), size):
+        piece = numbers[start : start + size]
+        is_long = len(piece) // 16 * count >= ROWS_PER_JOB
+        flags += _run_circuit(*circuit, bits, *scratch, len(piece), piece, is_long=is_long)
+    return numbers.reshape(states.shape), flags > 0
 
 
 @EmittedKernel
 def _run_circuit(code: Routine, *symbols: Symbol) -> Symbol:
-    gates, steps, operators, count, size, blocks = symbols
+    """Apply the gates to so many `numbers` in place, and count the tiles that saturate."""
+    qubits, gates, pairs, operators, bits, memory, addresses, count, numbers = symbols
+    circuit = _Circuit(qubits, gates, pairs)
+    block = _Block(code, memory, bits)
     flags = code.allocate(INT64)
     flags[0] = 0
-    with code.loop(0, count) as number, code.loop(0, gates) as gate:
-        block = tiles.select_row(blocks, number * size)
-        u = tiles.select_row(operators, gate * 32)
-        step = steps.skip(gate * (DESCRIPTION + LANE_BITS))
-        _exchange_bits(code, block, size, step.skip(DESCRIPTION))
-        flags[0] += tiles.emit_pass(code, tiles.mix_tiles, size >> 4, u, block, step)
-        _exchange_bits(code, block, size, step.skip(DESCRIPTION))
+    with code.loop(0, count, block.size) as start:
+        filled = code.minimum(count - start, block.size)
+        block.load(numbers.skip(start), filled)
+        with code.loop(0, gates) as gate:
+            block.free_lanes(circuit, gate)
+            u = tiles.select_row(operators, gate * 32)
+            description = block.describe_tiles(circuit, gate)
+            operands = u, block.numbers, description
+            flags[0] += tiles.emit_pass(code, tiles.mix_tiles, block.size >> 4, *operands)
+        block.store(numbers.skip(start), filled, addresses)
     return flags[0]
 
 
-def _exchange_bits(code: Routine, block: Symbol, size: Symbol, strides: Symbol) -> None:
-    """Exchange each of the lanes' bits with the bit of its stride, unless that is 0."""
-    for bit in range(LANE_BITS):
-        stride = strides[bit]
-        lanes = [n - (1 << bit) + GROUP if n >> bit & 1 else n for n in range(GROUP)]
-        with code.when(stride > 0), code.loop(0, size >> 1, GROUP) as n:
-            first = block.skip(n + (n & stride * -1))
-            halves = [x.view(ir.VectorType(FLOAT, GROUP)) for x in (first, first.skip(stride))]
+class _Circuit:
+    """Emits the search for the bits of an index that the gates need. A set of bits is a mask."""
+
+    def __init__(self, qubits: Symbol, gates: Symbol, pairs: Symbol) -> None:
+        self._code = qubits.code
+        self._qubits = qubits
+        self._gates = gates
+        self._pairs = pairs
+
+    def list_bits(self, gate: Symbol) -> list[Symbol]:
+        """List the bits of a tile's row and column, highest first."""
+        return [
+            (self._qubits - self._pairs[gate * 2 + side]) * 2 - n for side in (0, 1) for n in (1, 2)
+        ]
+
+    def mask_bits(self, gate: Symbol) -> Symbol:
+        """Return the set of `list_bits`."""
+        return functools.reduce(operator.or_, map(self._code.shift_one, self.list_bits(gate)))
+
+    def find_idlest(self, bits: Symbol, gate: Symbol) -> Symbol:
+        """Return the one of a set of `bits` that the longest run of gates from `gate` on spares."""
+        code = self._code
+        idle = code.allocate(INT64)
+        later = code.allocate(INT64)
+        idle[0] = bits
+        later[0] = gate
+
+        def spare() -> Symbol:
+            return idle[0] & (self.mask_bits(code.minimum(later[0], self._gates - 1)) ^ -1)
+
+        with code.loop_while(lambda: (self._gates > later[0]) & (spare() > 0)):
+            idle[0] = spare()
+            later[0] += 1
+        return Symbol(code, code.builder.cttz(idle[0].value, ir.IntType(1)(0)))
+
+
+class _Block:
+    """Emits the work on a block of floats whose index has so many `bits`."""
+
+    def __init__(self, code: Routine, memory: Symbol, bits: Symbol) -> None:
+        self._code = code
+        self._bits = bits
+        self.size = code.shift_one(bits)
+        self.numbers = tiles.select_row(memory.align(), 0)
+        self._places = code.allocate(INT64, _MAX_BLOCK_BITS)
+        #: The bit at each place.
+        self._owners = code.allocate(INT64, _MAX_BLOCK_BITS)
+
+    def load(self, numbers: Symbol, count: Symbol) -> None:
+        """Fill the block with so many `numbers`, and then with zeros."""
+        code = self._code
+        with code.loop(0, count, GROUP) as n:
+            floats = code.builder.sitofp(numbers.skip(n).view(_INTEGERS)[0].value, _FLOATS)
+            self.numbers.skip(n).view(_FLOATS)[0] = Symbol(code, floats)
+        with code.loop(count, self.size) as n:
+            self.numbers[n] = 0
+        with code.loop(0, self._bits) as bit:
+            self._put_bit(bit, bit)
+
+    def store(self, numbers: Symbol, count: Symbol, addresses: Symbol) -> None:
+        """Write the first `count` of the block's numbers, in the order in which they came."""
+        code = self._code
+        addresses[0] = 0
+        with code.loop(0, self._bits) as bit:
+            known = code.shift_one(bit)
+            stride = code.shift_one(self._places[bit])
+            with code.loop(0, known) as n:
+                addresses[known + n] = addresses[n] + stride
+        with code.loop(0, count) as n:
+            numbers[n] = self.numbers[addresses[n]]
+
+    def free_lanes(self, circuit: _Circuit, gate: Symbol) -> None:
+        """Move each bit that the `gate` needs out of the lanes."""
+        code = self._code
+        for lane in range(LANE_BITS):
+            needed = self._owners[lane]
+            with code.when(circuit.mask_bits(gate) >> needed & 1 > 0):
+                higher = self.size - 1
+                for place in range(LANE_BITS):
+                    higher ^= code.shift_one(self._owners[place])
+                idle = circuit.find_idlest(higher, gate)
+                self._exchange_places(lane, self._places[idle])
+                self._put_bit(needed, self._places[idle])
+                self._put_bit(idle, lane)
+
+    def describe_tiles(self, circuit: _Circuit, gate: Symbol) -> Symbol:
+        """Return the result of `tiles.describe_tiles` for a `gate`."""
+        code = self._code
+        description = code.allocate(INT64, DESCRIPTION)
+        strides = [code.shift_one(self._places[bit]) for bit in circuit.list_bits(gate)]
+        for n, offset in enumerate(tiles.list_offsets(strides)):
+            description[n] = offset
+        remaining = functools.reduce(operator.or_, strides)
+        for n in range(16, DESCRIPTION):
+            lowest = remaining & remaining * -1
+            description[n] = lowest * -1
+            remaining ^= lowest
+        return description
+
+    def _put_bit(self, bit: Symbol, place: Symbol | int) -> None:
+        self._places[bit] = place
+        self._owners[place] = bit
+
+    def _exchange_places(self, lane: int, higher: Symbol) -> None:
+        """Move the numbers, so that two bits of their addresses change places."""
+        code = self._code
+        stride = code.shift_one(higher)
+        lanes = [n - (1 << lane) + GROUP if n >> lane & 1 else n for n in range(GROUP)]
+        with code.loop(0, self.size >> 1, GROUP) as n:
+            first = self.numbers.skip(n + (n & stride * -1))
+            halves = [x.view(_FLOATS) for x in (first, first.skip(stride))]
             low, high = (half[0].value for half in halves)
             for side, half in enumerate(halves):
-                half[0] = Symbol(code, code.shuffle(low, high, (k + (side << bit) for k in lanes)))
+                half[0] = Symbol(code, code.shuffle(low, high, (k + (side << lane) for k in lanes)))

@@ -10,12 +10,15 @@ from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.operands import MatrixOperand, Rule
+from tmesh.core.tensor.pairs import NO_SHARE
 from tmesh.core.tensor.rounding import Rounding
 from tmesh.core.tensor.tuned import joint_states, screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
     Matrix,
+    add_squares,
     block_diagonal,
     list_parts,
+    read_matrix,
     read_triangle,
     scale,
 )
@@ -29,6 +32,11 @@ class CompiledRounding(Rounding):
         if u.is_shared:
             return super().round_operators(u)
         return self._fill(_operators, [u], (4, 4, 2))
+
+    def round_gates(self, u: MatrixOperand, share: float) -> tuple[IntArray, int]:
+        rounded = np.empty((u.rows, 4, 4, 2), dtype=np.int64)
+        [weak] = run_pass(_gates, [1 / self.q.lsb, share], [u], [rounded], flags=1)
+        return rounded, len(weak)
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         if keep is None:
@@ -49,6 +57,12 @@ class CompiledRounding(Rounding):
 
     def check_joint_states(self, x: MatrixOperand) -> ComplexArray:
         return joint_states.check_states(x)
+
+    def round_joint_states(self, x: ComplexArray) -> IntArray:
+        return joint_states.round_states(x)
+
+    def convert_joint_states(self, tensors: IntArray) -> ComplexArray:
+        return joint_states.convert_states(tensors)
 
     def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
         return triangles.pack_matrices(rule, x, bodies, records)
@@ -89,6 +103,17 @@ class LoadedRounding(Rounding):
 def _operators(one: Real, u: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
     operator, doubt = screening.read_operator(u, one)
     return _write_matrix(rounded, marks, scale(operator, one), doubt)
+
+
+@for_each_row
+def _gates(one: Real, share: Real, u: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    operator, doubt = screening.read_operator(u, one)
+    given = read_matrix(u, 4)
+    square = add_squares(list_parts(given))
+    trace = [sum(given[i][i][part] for i in range(4)) for part in (0, 1)]
+    rest = square - add_squares(trace) * 0.25
+    is_weak = (rest > NO_SHARE * square) & (rest < share * square)
+    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_weak)
 
 
 @for_each_row

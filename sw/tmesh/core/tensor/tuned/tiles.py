@@ -7,6 +7,7 @@ aligned load, and no shuffle is needed.
 
 import functools
 from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 import numpy as np
 
@@ -15,14 +16,7 @@ from tmesh.core.compiler.tracing import GROUP, BatchRow, Real, branch_if_any, em
 from tmesh.core.tensor.commands import FRACTION, PACKED, TILE_ORDER
 from tmesh.core.tensor.golden.fixed import SLACK
 from tmesh.core.tensor.tuned import formulas
-from tmesh.core.tensor.tuned.formulas import (
-    ZERO,
-    ComplexLanes,
-    Matrix,
-    build_qubit,
-    conjugate_number,
-    dot,
-)
+from tmesh.core.tensor.tuned.formulas import ZERO, ComplexLanes, Matrix, build_qubit
 
 ONE = 2.0**FRACTION
 
@@ -39,15 +33,24 @@ _SAFE_NORM = 0.99 * 2 * ONE
 #: The length of the result of `describe_tiles`.
 DESCRIPTION = 16 + 4
 
+_Index = TypeVar("_Index", int, Symbol)
+
 
 def describe_tiles(bits: Sequence[int]) -> list[int]:
     """Describe the tiles whose row and column have these four `bits` of the index, highest first.
 
     The result has the offsets of a tile's numbers in `TILE_ORDER`, and then the bits' masks.
     """
-    numbers = (4 * row + column for quad in TILE_ORDER for row, column in quad)
-    offsets = [sum((n >> 3 - k & 1) << bit for k, bit in enumerate(bits)) for n in numbers]
+    offsets = list_offsets([1 << bit for bit in bits])
     return [*offsets, *(-1 << bit for bit in sorted(bits))]
+
+
+def list_offsets(strides: Sequence[_Index]) -> list[_Index]:
+    """List the offsets of a tile's numbers in `TILE_ORDER`, from the values of its four bits."""
+    offsets = [strides[0] * 0]
+    for stride in reversed(strides):
+        offsets += [offset + stride for offset in offsets]
+    return [offsets[4 * row + column] for quad in TILE_ORDER for row, column in quad]
 
 
 def emit_pass(
@@ -61,7 +64,7 @@ def emit_pass(
     return emit_rows(code, formula, [zero, one, one, span, *arguments], halts=False)
 
 
-def select_row(array: Symbol, start: Symbol) -> Symbol:
+def select_row(array: Symbol, start: Symbol | int) -> Symbol:
     """Return `array` from the flat index `start` on, so that a formula gets it as a `BatchRow`."""
     return Symbol(array.code, array.skip(start).value, ndim=1)
 
@@ -116,12 +119,8 @@ def _conjugate(
     first = _locate_tile(state, description)
 
     def store_tile(x: Matrix, narrow: Callable[[Real], Real], clip: Callable[[Real], Real]) -> None:
-        y = []
-        for row in operator:
-            [t] = formulas.map_parts(
-                narrow, [[dot(row, column) for column in zip(*x, strict=True)]]
-            )
-            y.append([dot(t, [*map(conjugate_number, other)]) for other in operator])
+        t = formulas.map_parts(narrow, formulas.matmul(operator, x))
+        y = formulas.matmul(t, formulas.dagger(operator))
         *numbers, a, b, c, d = (narrow(y[i][j][part]) for i, j, part in PACKED[4])
         halved = [round_small(number * 0.5) for number in numbers[:4]]
         corner = map(clip, (a + c, b - d, c - a, b + d))
