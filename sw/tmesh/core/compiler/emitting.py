@@ -73,6 +73,15 @@ class Symbol:
         right = self.code.convert(other, self.value.type)
         return Symbol(self.code, compare(">", self.value, right))
 
+    def __lt__(self, other: "Symbol | float") -> "Symbol":
+        return Symbol(self.code, self.code.convert(other, self.value.type)) > self
+
+    def __neg__(self) -> "Symbol":
+        return self * -1
+
+    def __invert__(self) -> "Symbol":
+        return self ^ -1
+
     def __abs__(self) -> "Symbol":
         """Return the magnitude of a float."""
         return Symbol(self.code, self.code.call("fabs.f64", self.value))

@@ -25,9 +25,6 @@ MAX_STEPS, MAX_WEAK_STEPS = 1 / 16, 1 / 128
 #: A weak operator has less than so many LSB of its squared norm beside the identity.
 WEAK = 16
 
-#: An operator with no greater share of its squared norm beside the identity is a multiple of that.
-NO_SHARE = 1e-14
-
 
 def find_levels(pairs: IntArray, states: int) -> IntArray:
     """Return the level of each of `pairs` (m, 2) among so many `states`, counted from 0."""
@@ -177,7 +174,7 @@ def mark_weak(u: ComplexArray, share: float) -> BoolArray:
     parts = np.ascontiguousarray(u).reshape(-1, 16).view(np.float64)
     square = np.einsum("ij,ij->i", parts, parts)
     rest = square - abs(np.einsum("ijj->i", u)) ** 2 / 4
-    return np.asarray((rest > NO_SHARE * square) & (rest < share * square))
+    return np.asarray((rest > 1e-14 * square) & (rest < share * square))
 
 
 def _select(operators: IntArray, rows: IntArray) -> IntArray:

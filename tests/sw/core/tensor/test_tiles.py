@@ -190,7 +190,9 @@ def test_many_hyperedges_never_hold_all_their_joint_states():
     assert peak < 1000 * 4**6  # an eighth of their float64
 
 
-@pytest.mark.parametrize(("states", "axes"), [(16, 2), (32, 2), (2048, 5), (8192, 6), (16384, 7)])
+@pytest.mark.parametrize(
+    ("states", "axes"), [(4, 1), (8, 1), (16, 2), (2048, 5), (8192, 6), (16384, 7)]
+)
 def test_a_tile_beyond_the_memory_refuses_its_whole_packet(states, axes):
     config = resize_engine(states, 4)
     engine = EngineModel(config)

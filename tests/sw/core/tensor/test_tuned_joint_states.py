@@ -88,6 +88,14 @@ def test_a_gate_is_weak_by_its_angle_whatever_its_phase_and_norm():
     assert np.array_equal(rounded, PLAIN.round_operators(matrices))
 
 
+@pytest.mark.parametrize("angle", [1e-7, np.arcsin(0.1)])
+def test_gates_at_a_limit_of_weakness_count_as_in_numpy(angle):
+    for phase in np.linspace(0, 1, 20):
+        u = np.diag(np.exp(1j * (phase + angle * np.array([1, -1, -1, 1]))))
+        matrices = read_gates([(CNOT, (0, 1)), (u, (0, 1))], 2).matrices
+        assert COMPILED.round_gates(matrices, 0.01)[1] == PLAIN.round_gates(matrices, 0.01)[1]
+
+
 @pytest.mark.parametrize(("k", "count"), [(2, 1), (3, 3), (4, 1), (5, 3), (6, 2)])
 def test_a_long_circuit_keeps_the_golden_bits_while_qubits_take_turns_in_the_lanes(k, count):
     rng = np.random.default_rng(k)

@@ -46,17 +46,14 @@ def find_weak_share(qubits: int) -> float:
 
 
 def describe_circuit_error(
-    gates: GateOperand, weak: int, x: ComplexArray, y: ComplexArray
+    gates: GateOperand, weak_gates: int, x: ComplexArray, y: ComplexArray
 ) -> str | None:
-    """Return a warning if `y` (m, n, n) is no good result of the `gates` on the states `x`.
-
-    `weak` is the number of weak gates.
-    """
+    """Return a warning if `y` (m, n, n) is no good result of the `gates` on the states `x`."""
     operators = gates.matrices.array
     size = x.shape[-1]
     is_short = len(operators) <= FEW_GATES
-    has_many_weak = 4 * weak > len(operators)
-    if weak or not is_short:
+    has_many_weak = 4 * weak_gates > len(operators)
+    if weak_gates or not is_short:
         product = _multiply_gates(gates, size)
         exact = product @ x @ dagger(product)
         if (distance := _measure_large_distance(y - exact)) > MAX_DISTANCE:
@@ -75,13 +72,13 @@ def describe_circuit_error(
 
 
 def describe_weak_hyperedges(
-    gates: GateOperand, weak: int, hyperedges: IntArray, repeats: int
+    gates: GateOperand, weak_gates: int, hyperedges: IntArray, repeats: int
 ) -> str | None:
     """Return a warning by the rule of `pairs.describe_drift`. Float64 would be too slow here."""
-    if not weak:
+    if not weak_gates:
         return None
     visits = int(np.bincount(hyperedges.ravel()).max()) * repeats
-    if weak < len(gates.pairs) and weak * visits <= MAX_WEAK_STEPS / FORMAT.lsb:
+    if weak_gates < len(gates.pairs) and weak_gates * visits <= MAX_WEAK_STEPS / FORMAT.lsb:
         return None
     return f"evolve_hyperedges: gates are so weak that rounding may swallow their effect: {_ADVICE}"
 

@@ -1,6 +1,5 @@
 """The calls on joint states in Q(2,16), for every exact device."""
 
-import functools
 import logging
 from typing import TYPE_CHECKING
 
@@ -33,9 +32,9 @@ class FixedJoints:
         self._warnings = warnings
 
     def apply_gates(self, gates: GateOperand, states: MatrixOperand) -> ComplexArray:
-        rounding = self._rounding
+        rounding = self._choose_rounding()
         x = rounding.check_joint_states(states)
-        rounded, weak = self._round_gates(gates, count_qubits(states.order))
+        rounded, weak_gates = _round_gates(rounding, gates, count_qubits(states.order))
         tensors = rounding.round_joint_states(x)
         if not (gates.pairs and len(x)):
             return rounding.convert_joint_states(tensors)
@@ -43,7 +42,7 @@ class FixedJoints:
         y = rounding.convert_joint_states(tensors)
         if saturated:
             self._report_overflow("apply_gates")
-        elif message := accuracy.describe_circuit_error(gates, weak, x, y):
+        elif message := accuracy.describe_circuit_error(gates, weak_gates, x, y):
             # A loop of short calls would repeat that one warning without end.
             warn = self._warn_once if message == accuracy.SWALLOWED else log.warning
             warn(message)
@@ -52,25 +51,20 @@ class FixedJoints:
     def evolve_hyperedges(
         self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
-        rounded, weak = self._round_gates(gates, hyperedges.shape[1])
-        rounding = self._rounding
+        rounding = self._choose_rounding()
+        rounded, weak_gates = _round_gates(rounding, gates, hyperedges.shape[1])
         qubits = rounding.round_triangles(states)
         if repeats:
             connected = joint.connect_gates(rounded)
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
-            self._warn_once(accuracy.describe_weak_hyperedges(gates, weak, hyperedges, repeats))
+            self._warn_once(
+                accuracy.describe_weak_hyperedges(gates, weak_gates, hyperedges, repeats)
+            )
         return rounding.convert_triangles(qubits)
 
-    def _round_gates(self, gates: GateOperand, qubits: int) -> tuple[joint.Gates, int]:
-        """Return the rounded `gates`, and count those that are weak among so many `qubits`."""
-        share = accuracy.find_weak_share(qubits)
-        operators, weak = self._rounding.round_gates(gates.matrices, share)
-        return joint.Gates(operators, gates.pairs, gates.members), weak
-
-    @functools.cached_property
-    def _rounding(self) -> Rounding:
+    def _choose_rounding(self) -> Rounding:
         """Round as for a long batch, since even a short call has loaded the compiler."""
         if not self._unit.is_worth_compiling(Opcode.EVOLVE, FEW_MATRICES + 1):
             return Rounding(FORMAT)
@@ -90,3 +84,9 @@ class FixedJoints:
             "compare with the device reference",
             call,
         )
+
+
+def _round_gates(rounding: Rounding, gates: GateOperand, qubits: int) -> tuple[joint.Gates, int]:
+    """Return the rounded `gates`, and count those that are weak among so many `qubits`."""
+    operators, weak_gates = rounding.round_gates(gates.matrices, accuracy.find_weak_share(qubits))
+    return joint.Gates(operators, gates.pairs, gates.members), weak_gates

@@ -70,8 +70,10 @@ def read_gates(gates: object, qubits: int) -> GateOperand:
 
 def _stack_gates(matrices: list[Any]) -> ComplexArray:
     """Return 4×4 `matrices` of the `_PLAIN_TYPES` as one array. Joining bytes is fastest."""
-    with contextlib.suppress(TypeError, ValueError):  # a matrix is real, or not contiguous
-        return np.frombuffer(bytearray().join(matrices), np.complex128).reshape(len(matrices), 4, 4)
+    with contextlib.suppress(TypeError):  # a matrix is not contiguous
+        entries = np.frombuffer(bytearray().join(matrices), np.complex128)
+        if len(entries) == 16 * len(matrices):  # a real matrix has fewer bytes
+            return entries.reshape(-1, 4, 4)
     return np.array(matrices, dtype=np.complex128)
 
 

@@ -92,18 +92,18 @@ class _Circuit:
         return functools.reduce(operator.or_, map(self._code.shift_one, self.list_bits(gate)))
 
     def find_idlest(self, bits: Symbol, gate: Symbol) -> Symbol:
-        """Return the one of a set of `bits` that the longest run of gates from `gate` on spares."""
+        """Return the one of a set of `bits` whose next use from `gate` on is furthest away."""
         code = self._code
         idle = code.allocate(INT64)
         later = code.allocate(INT64)
         idle[0] = bits
         later[0] = gate
 
-        def spare() -> Symbol:
-            return idle[0] & (self.mask_bits(code.minimum(later[0], self._gates - 1)) ^ -1)
+        def drop_used() -> Symbol:
+            return idle[0] & ~self.mask_bits(code.minimum(later[0], self._gates - 1))
 
-        with code.loop_while(lambda: (self._gates > later[0]) & (spare() > 0)):
-            idle[0] = spare()
+        with code.loop_while(lambda: (later[0] < self._gates) & (drop_used() > 0)):
+            idle[0] = drop_used()
             later[0] += 1
         return Symbol(code, code.builder.cttz(idle[0].value, ir.IntType(1)(0)))
 
@@ -148,7 +148,7 @@ class _Block:
         code = self._code
         for lane in range(LANE_BITS):
             needed = self._owners[lane]
-            with code.when(circuit.mask_bits(gate) >> needed & 1 > 0):
+            with code.when((circuit.mask_bits(gate) & code.shift_one(needed)) > 0):
                 higher = self.size - 1
                 for place in range(LANE_BITS):
                     higher ^= code.shift_one(self._owners[place])
@@ -166,8 +166,8 @@ class _Block:
             description[n] = offset
         remaining = functools.reduce(operator.or_, strides)
         for n in range(16, DESCRIPTION):
-            lowest = remaining & remaining * -1
-            description[n] = lowest * -1
+            lowest = remaining & -remaining  # a number shares only its lowest 1 with its negative
+            description[n] = -lowest
             remaining ^= lowest
         return description
 
@@ -181,7 +181,7 @@ class _Block:
         stride = code.shift_one(higher)
         lanes = [n - (1 << lane) + GROUP if n >> lane & 1 else n for n in range(GROUP)]
         with code.loop(0, self.size >> 1, GROUP) as n:
-            first = self.numbers.skip(n + (n & stride * -1))
+            first = self.numbers.skip(n + (n & -stride))
             halves = [x.view(_FLOATS) for x in (first, first.skip(stride))]
             low, high = (half[0].value for half in halves)
             for side, half in enumerate(halves):

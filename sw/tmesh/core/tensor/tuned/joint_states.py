@@ -10,7 +10,7 @@ from tmesh.core.tensor.joint import states as plain
 from tmesh.core.tensor.joint.states import FORMAT, GUARD_BITS, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand, find_state_limit
 
-#: A state this close to a limit is in doubt, since the kernel rounds otherwise than NumPy.
+#: A state this close to a limit is in doubt, since the kernel rounds differently from NumPy.
 _MARGIN = 1e-9
 
 #: A call on more entries than this releases the GIL.
@@ -69,7 +69,7 @@ def _check(code: Routine, *symbols: Symbol) -> None:
             diagonal, _ = planes.locate(row, row)
             trace[0] = trace.load(0) + diagonal.load(0)
             diagonal[0] = diagonal.load(0) + limit
-        _return_unless(code, limit + 1 > trace.load(0))
+        _return_unless(code, trace.load(0) < limit + 1)
         _eliminate(code, planes)
 
 
@@ -78,7 +78,7 @@ class _Planes:
 
     def __init__(self, size: Symbol, memory: Symbol) -> None:
         self.size = size
-        self._pitch = size + _WIDTH & -_WIDTH
+        self._pitch = (size + _WIDTH) & -_WIDTH
         self._real = memory.align()
         with size.code.loop(0, size * self._pitch * 2, _WIDTH) as n:
             self._real.skip(n).view(_NEIGHBOURS)[0] = 0
@@ -95,7 +95,6 @@ def _symmetrise(code: Routine, skew: Symbol, x: Symbol, state: Symbol, planes: _
     Returns nonzero if a part is large or NaN, or if X − X† reaches `skew`.
     """
     size = planes.size
-    large = Symbol(code, FLOAT(1.5))
     doubts = code.allocate(INT64)
     doubts[0] = 0
     with code.loop(0, size) as row, code.loop(row, size) as column:
@@ -104,8 +103,8 @@ def _symmetrise(code: Routine, skew: Symbol, x: Symbol, state: Symbol, planes: _
         for part, sign in enumerate((1, -1)):
             own = x.load(upper + part)
             mirrored = x.load(lower + part) * sign
-            is_good = (large > abs(own)) & (skew > abs(own - mirrored))
-            doubts[0] |= is_good ^ 1
+            is_good = (abs(own) < 1.5) & (abs(own - mirrored) < skew)
+            doubts[0] |= ~is_good
             mean = (own + mirrored) * 0.5
             state[lower + part] = mean * sign
             state[upper + part] = mean
@@ -114,7 +113,10 @@ def _symmetrise(code: Routine, skew: Symbol, x: Symbol, state: Symbol, planes: _
 
 
 def _eliminate(code: Routine, planes: _Planes) -> None:
-    """Eliminate in the upper triangle. Return from the kernel unless all pivots are positive."""
+    """Eliminate in the upper triangle. Return from the kernel unless all pivots are positive.
+
+    A vector may start left of the diagonal. The stale numbers there reach no pivot.
+    """
     size = planes.size
     with code.loop(0, size) as k:
         pivot = planes.locate(k, k)[0].load(0)
@@ -131,7 +133,7 @@ def _eliminate(code: Routine, planes: _Planes) -> None:
 
 
 def _return_unless(code: Routine, condition: Symbol) -> None:
-    code.return_if(Symbol(code, code.convert(condition ^ 1, INT64)))
+    code.return_if(Symbol(code, code.convert(~condition, INT64)))
 
 
 @EmittedKernel
@@ -147,7 +149,7 @@ def _round(code: Routine, *symbols: Symbol) -> None:
         with code.loop(0, size) as n:
             tensors[start + n] = round(sums.load(n) * signs.load(n) * 2.0**-GUARD_BITS)
             number = tensors[start + n]
-            _return_unless(code, (number > FORMAT.min - 1) & (number * -1 > -FORMAT.max - 1))
+            _return_unless(code, (number > FORMAT.min - 1) & (number < FORMAT.max + 1))
 
 
 @EmittedKernel
@@ -172,7 +174,7 @@ def _add_butterflies(code: Routine, qubits: Symbol, size: Symbol, numbers: Symbo
     with code.loop(0, qubits) as axis:
         stride = code.shift_one(axis * 2)
         with code.loop(0, size >> 2) as line:
-            first = numbers.skip(line + (line & stride * -1) * 3 + stride * 2)
+            first = numbers.skip(line + (line & -stride) * 3 + stride * 2)
             a, b = first.load(0), first.load(stride)
             first[0] = a + b
             first[stride] = a - b

@@ -10,7 +10,7 @@ from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.operands import MatrixOperand, Rule
-from tmesh.core.tensor.pairs import NO_SHARE
+from tmesh.core.tensor.pairs import mark_weak
 from tmesh.core.tensor.rounding import Rounding
 from tmesh.core.tensor.tuned import joint_states, screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
@@ -35,8 +35,11 @@ class CompiledRounding(Rounding):
 
     def round_gates(self, u: MatrixOperand, share: float) -> tuple[IntArray, int]:
         rounded = np.empty((u.rows, 4, 4, 2), dtype=np.int64)
-        [weak] = run_pass(_gates, [1 / self.q.lsb, share], [u], [rounded], flags=1)
-        return rounded, len(weak)
+        numbers = [1 / self.q.lsb, share + screening.MARGIN]
+        [near] = run_pass(_gates, numbers, [u], [rounded], flags=1)
+        # The kernel's sums differ between processors, so NumPy has the last word.
+        weak_gates = np.count_nonzero(mark_weak(u.array[near], share)) if len(near) else 0
+        return rounded, int(weak_gates)
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         if keep is None:
@@ -111,9 +114,8 @@ def _gates(one: Real, share: Real, u: BatchRow, rounded: BatchRow, marks: BatchR
     given = read_matrix(u, 4)
     square = add_squares(list_parts(given))
     trace = [sum(given[i][i][part] for i in range(4)) for part in (0, 1)]
-    rest = square - add_squares(trace) * 0.25
-    is_weak = (rest > NO_SHARE * square) & (rest < share * square)
-    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_weak)
+    is_near_identity = square - add_squares(trace) * 0.25 <= share * square
+    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_near_identity)
 
 
 @for_each_row
