@@ -60,7 +60,8 @@ def test_the_headline_calls_ambiguous_frames_ambiguous() -> None:
 
 
 @pytest.mark.long
-def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> None:
+def test_the_output_is_a_sentence_and_a_short_table(run_command: Command, caplog) -> None:
+    caplog.set_level("ERROR", "tmesh.tiers")  # the notice of an older engine is no part of it
     write_swarm(CHAIN, "byzantine.mute = 1")
     output = run_command("run swarm.toml --device verilator --config ecpix5")
     sentence, table = output.split("\n\n")
