@@ -28,7 +28,8 @@ from tmesh.core.tensor.joint.hyperedges import check_hyperedges
 from tmesh.core.tensor.joint.states import FORMAT, SIZES, count_qubits
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
-from tmesh.core.tensor.results import MINIMUM_WEIGHT
+from tmesh.core.tensor.pairs import describe_weak_step
+from tmesh.core.tensor.results import MINIMUM_WEIGHT, warn_once
 from tmesh.core.tensor.subsystems import require_qubits
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -124,7 +125,9 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         The result is not normalised, so a U that is not unitary lowers a state's trace.
         """
         operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
-        return self._matrices.conjugate(operator, joint).reshape(*joint.lead, 4, 4)
+        y = self._matrices.conjugate(operator, joint)
+        self._warn_of_weak_step("conjugate", operator)
+        return y.reshape(*joint.lead, 4, 4)
 
     def partial_trace(self, x: npt.ArrayLike, keep: int | Sequence[int] = 0) -> ComplexArray:
         """Reduce the matrices X (..., 2^k, 2^k) of two to six qubits to the qubits `keep`.
@@ -177,6 +180,7 @@ class Device(TensorCore, ResidentStates, abc.ABC):
             self._read_operator(u), self._read_state("a", a, 2), self._read_state("b", b, 2)
         )
         *evolved, p = self._matrices.evolve(operator, first, second)
+        self._warn_of_weak_step("evolve", operator)
         new_a, new_b = (state.reshape(*first.lead, 2, 2) for state in evolved)
         if weighed:
             return new_a, new_b, np.maximum(p, MINIMUM_WEIGHT).reshape(first.lead)
@@ -404,6 +408,10 @@ class Device(TensorCore, ResidentStates, abc.ABC):
     @functools.cached_property
     def _logged_warnings(self) -> set[str]:
         return set()
+
+    def _warn_of_weak_step(self, call: str, u: MatrixOperand) -> None:
+        if self._drivers is not None and u.rows:
+            warn_once(self._logged_warnings, describe_weak_step(call, u.array, self._q))
 
     def _read_operator(self, u: npt.ArrayLike) -> MatrixOperand:
         return operands.read("u", u, self._q, operands.check_operator, 4)

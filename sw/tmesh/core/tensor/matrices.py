@@ -16,7 +16,7 @@ from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import describe_drift, mark_strays, refuse_pair, run_pairs
-from tmesh.core.tensor.results import convert_matrices, refuse_vanished
+from tmesh.core.tensor.results import convert_matrices, refuse_vanished, warn_once
 from tmesh.core.tensor.rounding import Rounding, TriangleBatch
 from tmesh.core.tensor.sized_spectra import ENGINE_SIZES
 from tmesh.core.tiers import refuse_fallback
@@ -85,13 +85,8 @@ class FixedMatrices:
                     "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
                     "may be wrong: ask for fewer repeats in each call"
                 )
-            self._warn_once(describe_drift(u.array, pairs, repeats, self._q))
+            warn_once(self._warnings, describe_drift(u.array, pairs, repeats, self._q))
         return rounding.convert_triangles(qubits)
-
-    def _warn_once(self, message: str | None) -> None:
-        if message and message not in self._warnings:
-            self._warnings.add(message)
-            log.warning(message)
 
     def purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
         rounding = self._choose_rounding(Opcode.SQUARE, a.rows)

@@ -4,6 +4,7 @@ A step must wait only for the earlier pairs that share one of its states. Its *l
 of the longest such chain. The pairs of one level are independent, so they can run as one batch.
 """
 
+import functools
 import itertools
 from collections.abc import Callable
 
@@ -24,6 +25,11 @@ MAX_STEPS, MAX_WEAK_STEPS = 1 / 16, 1 / 128
 
 #: A weak operator has less than so many LSB of its squared norm beside the identity.
 WEAK = 16
+
+_SWALLOWED = (
+    "u is so close to the identity that rounding may swallow its effect: "
+    "take fewer and stronger steps, or compare with the device reference"
+)
 
 
 def find_levels(pairs: IntArray, states: int) -> IntArray:
@@ -154,16 +160,32 @@ def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str 
     else:  # many short calls lose as much as a long one
         is_weak = mark_weak(u[:1], share).all() and mark_weak(u, share).all()
     if is_weak:
-        return (
-            "evolve_pairs: u is so close to the identity that rounding may swallow its effect: "
-            "take fewer and stronger steps, or compare with the device reference"
-        )
+        return f"evolve_pairs: {_SWALLOWED}"
     if steps > MAX_STEPS / q.lsb:
         return (
             f"evolve_pairs: a state takes over {MAX_STEPS / q.lsb:.0f} steps, whose rounding "
             "errors may add up: compare with the device reference"
         )
     return None
+
+
+def describe_weak_step(call: str, u: ComplexArray, q: Q) -> str | None:
+    """Return a warning if a `call` of one step has only weak operators, and starts with a gate.
+
+    A loop of such calls loses their effect. Other matrices near a multiple of the identity, such as
+    the root of a mixed state, are no steps of a loop.
+    """
+    share = WEAK * q.lsb
+    if _is_weak_gate(u.flat[:16].tobytes(), share) and mark_weak(u.reshape(-1, 4, 4), share).all():
+        return f"{call}: {_SWALLOWED}"
+    return None
+
+
+@functools.lru_cache
+def _is_weak_gate(entries: bytes, share: float) -> bool:
+    """Tell whether a matrix is weak, and nearly keeps a state's norm. Loops repeat gates."""
+    u = np.frombuffer(entries, np.complex128).reshape(1, 4, 4)
+    return bool(mark_weak(u, share)[0] and abs(u[0, 0, 0]) > 0.9)
 
 
 def mark_weak(u: ComplexArray, share: float) -> BoolArray:

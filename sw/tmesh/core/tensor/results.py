@@ -89,3 +89,10 @@ def refuse_vanished(weights: FloatArray, vanished: IntArray, lead: tuple[int, ..
         p = np.ones(lead)
         p.flat[vanished] = np.minimum(weights, MINIMUM_WEIGHT - q.lsb)  # rounding can reach 2⁻⁸
         check_weight(p)
+
+
+def warn_once(logged: set[str], message: str | None) -> None:
+    """Log any `message` that is not yet among the `logged` ones, and add it to them."""
+    if message and message not in logged:
+        logged.add(message)
+        log.warning(message)

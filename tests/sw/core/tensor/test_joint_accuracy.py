@@ -168,3 +168,16 @@ def test_the_compiled_check_refuses_what_the_plain_one_does(device, fault, place
             return str(error)
 
     assert describe_call(device) == describe_call(tmesh.open_device("reference"))
+
+
+@pytest.mark.parametrize("call", ["conjugate", "evolve"])
+def test_a_loop_of_single_weak_steps_warns_once(device, caplog, call):
+    operands = [polarise_spin(2, 0.02)] if call == "conjugate" else [polarise_spin(1, 0.02)] * 2
+    weak, strong = (np.kron(rotate_spin(angle)[0], np.eye(2)) for angle in (1e-4, 0.1))
+    for u in strong, np.eye(4), weak / 2, [weak, strong], np.empty((0, 4, 4)):
+        getattr(device, call)(u, *operands)
+    getattr(tmesh.open_device("reference"), call)(weak, *operands)
+    assert "swallow" not in caplog.text
+    for u in weak, weak, [weak, weak.T]:
+        getattr(device, call)(u, *operands)
+    assert caplog.text.count(f"{call}: u is so close to the identity") == 1

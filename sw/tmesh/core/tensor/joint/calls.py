@@ -12,6 +12,7 @@ from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.pairs import mark_strays
+from tmesh.core.tensor.results import warn_once
 from tmesh.core.tensor.rounding import Rounding
 
 if TYPE_CHECKING:
@@ -43,9 +44,10 @@ class FixedJoints:
         if saturated:
             self._report_overflow("apply_gates")
         elif message := accuracy.describe_circuit_error(gates, weak_gates, x, y):
-            # A loop of short calls would repeat that one warning without end.
-            warn = self._warn_once if message == accuracy.SWALLOWED else log.warning
-            warn(message)
+            if message == accuracy.SWALLOWED:  # a loop of short calls would repeat it without end
+                warn_once(self._warnings, message)
+            else:
+                log.warning(message)
         return y
 
     def evolve_hyperedges(
@@ -59,9 +61,8 @@ class FixedJoints:
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
-            self._warn_once(
-                accuracy.describe_weak_hyperedges(gates, weak_gates, hyperedges, repeats)
-            )
+            message = accuracy.describe_weak_hyperedges(gates, weak_gates, hyperedges, repeats)
+            warn_once(self._warnings, message)
         return rounding.convert_triangles(qubits)
 
     def _choose_rounding(self) -> Rounding:
@@ -71,11 +72,6 @@ class FixedJoints:
         from tmesh.core.tensor.tuned.rounding import CompiledRounding
 
         return CompiledRounding(FORMAT)
-
-    def _warn_once(self, message: str | None) -> None:
-        if message and message not in self._warnings:
-            self._warnings.add(message)
-            log.warning(message)
 
     def _report_overflow(self, call: str) -> None:
         self._device.saturations += 1
