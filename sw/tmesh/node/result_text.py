@@ -17,6 +17,11 @@ _LINE_SYNTAX = re.compile(r'^["\s]|\s$|:\s|\\[nrtxuU]')
 #: The number of a slot or a tick, or the start of a line that is about no slot.
 _SLOT_SYNTAX = re.compile(r"\s#\d+$|,\s(tick|witnesses)\s\d|^track\s[0-9a-f]{8,}$")
 
+#: The Cyrillic and Greek letters that can spell "commit", in capitals or not.
+_LOOK_ALIKES = str.maketrans(
+    "\u0441\u03c2\u043e\u03bf\u043c\u03bc\u0456\u03b9\u04cf\u0442\u03c4", "ccoommiiitt"
+)
+
 _FLOAT = r"-?\d+(\.\d+|(\.\d+)?e[-+]\d+)"
 
 #: The results of other kinds: none, coordinates, and the places of frames or maps.
@@ -57,6 +62,8 @@ def _quote_if_misleading(text: str, *reserved: re.Pattern[str]) -> str:
 def _starts_like_verdict(text: str) -> bool:
     """Tell whether a verdict and a name could be meant, even in capitals or in mixed scripts."""
     word, _, name = text.partition(" ")
+    if name and word.lower().translate(_LOOK_ALIKES) == "commit":
+        return True
     if not name or not any(map(str.isascii, word)):
         return False
     pattern = "".join(re.escape(letter) if letter.isascii() else "." for letter in word)

@@ -155,7 +155,18 @@ async def test_the_socket_honours_an_argument_or_warns(tmp_path):
 
 @pytest.mark.parametrize(
     "text",
-    ["east", "pad 3", "commit", "committee room", "10.0.0.1", "12:30", "Brücke", "👩‍🚀", "it's"],
+    [
+        "east",
+        "pad 3",
+        "commit",
+        "committee room",
+        "10.0.0.1",
+        "12:30",
+        "Brücke",
+        "👩‍🚀",
+        "it's",
+        "Привет мир",
+    ],
 )
 def test_ordinary_text_stays_bare(text):
     assert format_label(text) == format_slot(Slot(text)) == text
@@ -166,6 +177,7 @@ def test_ordinary_text_stays_bare(text):
     "label",
     [
         *("\u0441ommit x", "\uff43ommit x", "commit\u00a0x", " commit x", "COMMIT x"),
+        *("\u0421\u041e\u041c\u041c\u0406\u0422 x", "\u0441\u03bf\u043c\u043c\u0456\u03c4 x"),
         *("inconclusive", "1.0 2.0"),
     ],
 )
