@@ -113,3 +113,13 @@ def test_a_campaign_tells_each_verdict_and_its_cause(tmp_path, monkeypatch, caps
     rows = csv.DictReader(Path("all.csv").read_text("utf-8").splitlines())
     results = [(row["verdict"], row["cause"]) for row in rows]
     assert results == [("commit", ""), ("abort", ""), ("undecided", "a near tie")]
+
+
+def test_a_provisional_value_is_undecided_until_its_certificate_commits(run_transaction):
+    split = "partitions=[{start=0,end=1,groups=[[0,1,8,9]]}]"  # seven honest agents lack a quorum
+    text, _ = run_transaction(f"--device model --set question.provisional=[0.5] --set {split}")
+    words = " ".join(text.split())
+    assert (
+        "(witnesses: 7): the verdict undecided on 'land at pad 3'. "
+        "The certificate then made it a commit."
+    ) in words
