@@ -60,10 +60,12 @@ def test_the_headline_calls_ambiguous_frames_ambiguous() -> None:
 
 
 @pytest.mark.long
-def test_the_output_is_a_sentence_and_a_short_table(run_command: Command, caplog) -> None:
-    caplog.set_level("ERROR", "tmesh.tiers")  # the notice of an older engine is no part of it
+def test_the_output_is_a_sentence_and_a_short_table(capsys) -> None:
     write_swarm(CHAIN, "byzantine.mute = 1")
-    output = run_command("run swarm.toml --device verilator --config ecpix5")
+    assert main(["run", "swarm.toml", "--device", "verilator", "--config", "ecpix5"]) == 0
+    output, notices = capsys.readouterr()
+    [notice] = notices.splitlines()
+    assert notice.startswith("tmesh: this is the older engine 'ecpix5'")
     sentence, table = output.split("\n\n")
     assert sentence.startswith("All 6 honest agents certified a common frame for 6 of 7 agents")
     assert len(table.splitlines()) <= 16
