@@ -78,7 +78,10 @@ def describe_processor(cpuinfo: Path = Path("/proc/cpuinfo")) -> str:
     if model is None:
         return platform.machine()
     name = re.sub(r"\((?:R|TM)\)| Processor| CPU", "", model[1])
-    return re.sub(r"@ ([\d.]+)GHz", lambda clock: f"at {float(clock[1]):g} GHz", name)
+    clock = re.search(r"^cpu MHz\s*: ([\d.]+)", text, re.MULTILINE)
+    if clock and not re.search(r"\d", name):  # a virtual machine may hide the model's number
+        return f"{name} at {round(float(clock[1]) / 1000, 2):g} GHz"
+    return re.sub(r"@ ([\d.]+)GHz", lambda rated: f"at {float(rated[1]):g} GHz", name)
 
 
 def describe_commit(root: Path) -> str:

@@ -300,11 +300,13 @@ def test_a_page_gets_the_rows_of_another_store_without_a_measurement(tmp_path: P
     [
         ("Intel(R) Xeon(R) Processor @ 2.60GHz", "Intel Xeon at 2.6 GHz"),
         ("Intel(R) Core(TM) i7-8550U CPU @ 1.80GHz", "Intel Core i7-8550U at 1.8 GHz"),
+        ("Intel(R) Xeon(R) Processor", "Intel Xeon at 2.6 GHz"),
         ("AMD EPYC 7763 64-Core Processor", "AMD EPYC 7763 64-Core"),
     ],
 )
 def test_a_caption_names_the_processors_model(model: str, name: str, tmp_path: Path) -> None:
-    (tmp_path / "cpuinfo").write_text(f"model\t: 85\nmodel name\t: {model}\n", encoding="utf-8")
+    text = f"model\t: 85\nmodel name\t: {model}\ncpu MHz\t\t: 2599.998\n"
+    (tmp_path / "cpuinfo").write_text(text, encoding="utf-8")
     assert TABLES["describe_processor"](tmp_path / "cpuinfo") == name
 
 
