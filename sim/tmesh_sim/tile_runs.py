@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.commands import ALTERNATE, TRANSPOSED, Pass, TileRun, list_run_limits
+from tmesh.core.tensor.commands import ALTERNATE, TRANSPOSED, Pass, TileRun
 from tmesh.core.tensor.golden.passes import list_rows
 
 
@@ -36,7 +36,7 @@ def _draw_pass(
 ) -> list[TileRun]:
     """Return `count` runs on separate tiles. Their qubits lie in a further tile."""
     states = config.tensor_states
-    axis = int(rng.integers(list_run_limits(config)["axis"]))
+    axis = int(rng.integers((states.bit_length() - 1) // 2))
     rows = 3 << 2 * axis
     fixed_bit = 1 << int(rng.integers(states.bit_length()))
     mask = (states - 1) & ~rows & ~fixed_bit

@@ -208,14 +208,9 @@ class TensorPort(wiring.Component):
 
 
 def _exceed_limits(quad: Any, limits: Sequence[int]) -> Value:
-    """Tell whether any unsigned number of a `quad` reaches its limit, without a carry chain."""
-    excesses = []
-    for number, limit in zip(quad, limits, strict=True):
-        width = (limit - 1).bit_length()
-        excesses.append(number[width:])
-        if limit < 1 << width:
-            excesses.append(number[:width].matches(*range(limit, 1 << width)))
-    return Cat(excesses).any()
+    """Tell whether any unsigned number of a `quad` reaches its limit, which is a power of two."""
+    numbers = zip(quad, limits, strict=True)
+    return Cat(number[(limit - 1).bit_length() :] for number, limit in numbers).any()
 
 
 def _look_up(m: Module, header: Any, rule: Callable[[QuadSpec, int], int]) -> Signal:

@@ -11,16 +11,12 @@ import tmesh
 from tests.sw.core.tensor.joint_operands import CNOT, draw_gates, draw_hyperedges, draw_states
 from tests.sw.modelled_board import ModelledBoard
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.devices.precompile import _ModelledBoard as ModelledEngine
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.packets import Status
-from tmesh.core.tensor.commands import Pass, TileRun
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.tuned import circuits
-from tmesh_sim.tensor_packets import build_packet
 
 SMALL = "ulx3s-25f-tensor"
 LARGE = "ecpix5-tensor"
@@ -188,26 +184,3 @@ def test_many_hyperedges_never_hold_all_their_joint_states():
     _, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert peak < 1000 * 4**6  # an eighth of their float64
-
-
-@pytest.mark.parametrize(
-    ("states", "axes"), [(4, 1), (8, 1), (16, 2), (2048, 5), (8192, 6), (16384, 7)]
-)
-def test_a_tile_beyond_the_memory_refuses_its_whole_packet(states, axes):
-    config = resize_engine(states, 4)
-    engine = EngineModel(config)
-    quads = np.arange(16).reshape(4, 4)
-
-    def send(command, records):
-        return engine.execute(build_packet(config, command, np.array(records)))
-
-    def transpose(*axes):
-        reply = send(Command.TILES, [TileRun(Pass.TRANSPOSE, 0, axis, 0) for axis in axes])
-        return Status(reply[0, 0] & 0xFF)
-
-    send(Command.PUT_STATES, quads)
-    before = send(Command.GET_STATES, quads[:, :0])
-    for axis in range(axes, 9):
-        assert transpose(0, axis) == Status.BAD_ADDRESS
-    assert np.array_equal(send(Command.GET_STATES, quads[:, :0]), before)
-    assert transpose(*range(axes)) == Status.OK
