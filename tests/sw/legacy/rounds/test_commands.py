@@ -20,7 +20,10 @@ def test_only_the_bare_command_points_to_gossip_and_its_output_stays(monkeypatch
     assert main(["run"]) == 0
     bare = capsys.readouterr()
     assert bare.out == named.out
-    assert named.err == "tmesh: a scenario without [question] runs the older protocol rounds\n"
+    assert named.err == (
+        "tmesh: a scenario without [question] runs the older protocol rounds. "
+        'For the present one, add a table [question] with kind = "choice"\n'
+    )
     [line] = bare.err.splitlines()
     assert line.endswith("tmesh run transaction")
 
@@ -34,7 +37,10 @@ def test_the_old_flag_of_the_baseline_warns_and_runs_it(capsys) -> None:
     assert main(["run", "--genesis"]) == 0
     printed = capsys.readouterr()
     assert "nothing is decided" in printed.out
-    assert printed.err == "tmesh: warning: --genesis is deprecated: use --linear\n"
+    assert printed.err.splitlines() == [
+        "tmesh: warning: --genesis is deprecated: use --linear",
+        "tmesh: this baseline uses no core. For the protocol, run: tmesh run transaction",
+    ]
 
 
 @pytest.mark.parametrize(("settled", "phase"), [(0.1, "averaging"), (0.5, "voting")])
@@ -76,7 +82,7 @@ def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     )
     assert values["decided"] == 1
     assert f"{values['bytes']['statements'] / 16:,.0f}" in shown.output  # an agent's share
-    assert max(map(len, shown.output.splitlines()[:-1])) <= 80  # the last line has a path
+    assert max(map(len, shown.stdout.splitlines()[:-1])) <= 80  # the last line has a path
     kinds = {one["kind"]: one["proven_by"] for one in values["byzantine"]}
     honest = values["agents"] - values["faulty"]
     assert {name for name, holders in kinds.items() if holders == honest} == {
