@@ -136,7 +136,19 @@ def _rewrite_memories(verilog: str) -> str:
     verilog = _MEMORY.sub(rewrite, verilog)
     for name in roms:
         verilog = re.sub(rf"(= {re.escape(name)})\[(.*)\];", r"\1(\2);", verilog)
+        for register in re.findall(rf"(\w+) <= {re.escape(name)}\(", verilog):
+            verilog = _clear_for_simulators(verilog, register)
     return verilog
+
+
+def _clear_for_simulators(verilog: str, register: str) -> str:
+    """Let the read `register` of a ROM start at zero, but only in simulators.
+
+    A ROM may hold a program. Its first word may have any bits, but a simulator's unknown bits would
+    outlast a short reset, and then stay in the counters that the program drives.
+    """
+    cleared = f"`ifndef SYNTHESIS\n  initial {register} = 0;\n`endif\n"
+    return re.sub(rf"(?m)^  reg (\[\d+:0\] )?{register};\n", rf"\g<0>{cleared}", verilog)
 
 
 def _write_rom(name: str, bits: str, words: list[str]) -> str:

@@ -40,7 +40,8 @@ class TensorPurify(wiring.Component):
 
     Timing
     ------
-    The interval is 67 cycles an agent.
+    The interval is 67 cycles an agent. The program's registers have no reset, so `asks` means
+    nothing in the first three cycles after one. No order can reach the block that early.
 
     Numerics
     --------

@@ -43,6 +43,7 @@ def test_the_first_sweep_replies_although_all_registers_start_unknown(relax, tmp
     ]
     sent = [[*words, *[0] * (11 - len(words)), words is records[-1]] for words in records]
     unknown = re.sub(r"(?m)^(  reg .*?) = \d+'\w+;", r"\1 ;", relax)
+    unknown = re.sub(r"  initial \w+ = 0;", "", unknown)
     assert len(collect_replies(block(RELAX), unknown, np.array(sent), 1, tmp_path, resets=11)) == 1
 
 

@@ -54,6 +54,7 @@ def powered_up(text: str) -> str:
         lambda found: f"{found[1]}h{rng.getrandbits(int(found[2])):x};",
         text,
     )
+    text = re.sub(r"(?m)^(  initial \w+ = )0;", r"\1{8{$random}};", text)
     return re.sub(r"(\[n\] = )(\d+)'h0+;", r"\1{\2{$random}};", text)
 
 
@@ -122,6 +123,11 @@ def test_relax_survives_sweeps_over_the_words_of_power_up(lanes: int, tmp_path: 
     text, undefined = powered_up(verilog(dut, "block")), 2 * lanes + 1
     replies = collect_replies(dut, text, np.concatenate(sent), undefined + len(expected), tmp_path)
     assert [int(reply, 16) % 2**162 for reply in replies[undefined:]] == expected
+
+
+def test_a_program_in_a_rom_leaves_no_unknown_bits_after_one_clock_of_reset(tmp_path: Path) -> None:
+    dut = build("tensor_purify", 16, 1)
+    assert answers_rightly("tensor_purify", dut, verilog(dut, "block"), tmp_path)
 
 
 def test_a_block_without_reset_fails_only_with_random_registers(tmp_path: Path) -> None:
