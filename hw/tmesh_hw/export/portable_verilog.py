@@ -144,8 +144,8 @@ def _rewrite_memories(verilog: str) -> str:
 def _clear_for_simulators(verilog: str, register: str) -> str:
     """Let the read `register` of a ROM start at zero, but only in simulators.
 
-    A ROM may hold a program. Its first word may have any bits, but a simulator's unknown bits would
-    outlast a short reset, and then stay in the counters that the program drives.
+    A chip tolerates any bits there at power-up. In a four-state simulator, an X would outlast a
+    short reset, and then stay in each counter that the ROM's words drive.
     """
     cleared = f"`ifndef SYNTHESIS\n  initial {register} = 0;\n`endif\n"
     return re.sub(rf"(?m)^  reg (\[\d+:0\] )?{register};\n", rf"\g<0>{cleared}", verilog)

@@ -40,8 +40,8 @@ class TensorPurify(wiring.Component):
 
     Timing
     ------
-    The interval is 67 cycles an agent. The program's registers have no reset, so `asks` means
-    nothing in the first three cycles after one. No order can reach the block that early.
+    The interval is 67 cycles an agent. Ignore `asks` for three cycles after a reset, since the
+    registers behind the program's ROM are not reset.
 
     Numerics
     --------

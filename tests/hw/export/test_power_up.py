@@ -54,7 +54,7 @@ def powered_up(text: str) -> str:
         lambda found: f"{found[1]}h{rng.getrandbits(int(found[2])):x};",
         text,
     )
-    text = re.sub(r"(?m)^(  initial \w+ = )0;", r"\1{8{$random}};", text)
+    text = re.sub(r"(?m)^(  initial \w+ = )0;", r"\1{8{$random}};", text)  # behind a ROM
     return re.sub(r"(\[n\] = )(\d+)'h0+;", r"\1{\2{$random}};", text)
 
 
