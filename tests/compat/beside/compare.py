@@ -27,7 +27,7 @@ from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
 from tmesh.support.files import cache_folder
 
-LAST_RELEASE = "9ef5dfa6"
+LAST_RELEASE = "87078b20"
 
 #: Further false suspects fail only if chance would give so many less often than this.
 SIGNIFICANCE = 0.1
