@@ -84,9 +84,9 @@ def folders(release: None) -> list[Path]:
     return move_to_free_ports()
 
 
-def move_to_free_ports() -> list[Path]:
+def move_to_free_ports(swarm: str = "testnet") -> list[Path]:
     """Move the released nodes to free ports, so that tests can run side by side."""
-    folders, moved = sorted(Path("testnet").iterdir()), {}
+    folders, moved = sorted(Path(swarm).iterdir()), {}
     with contextlib.ExitStack() as stack:
         for folder in folders:
             probe = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))

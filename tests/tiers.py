@@ -52,10 +52,11 @@ COMMISSION = (
     "hw/export/test_packets.py",
     "hw/ip/test_tensor_exports.py",
     "hw/ip/test_sized_exports.py",
-    # One test each of real nodes, of poses, and of the last release's record
+    # One test each of real nodes, of poses, and of the last releases' records
     "sw/node/test_teams.py::test_the_commands_reach_a_node_through_its_socket",
     "examples/test_examples.py::test_five_robots_find_the_pad_without_the_lie",
     "test_released_9ef5dfa6.py::test_a_vote_keeps_its_bits",
+    "test_released_87078b20.py::test_a_receipt_verifies_and_keeps_its_bytes",
 )
 
 #: For each tier, its files and folders by the folder that holds them.

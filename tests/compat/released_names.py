@@ -15,7 +15,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 RELEASES = (
     *("e2e02b9", "28025b9", "c4705b8", "b462a5ac", "13e1bd15", "a4464efa"),
-    *("88a200c2", "ba513708", "6b80fc9b", "0dec8ff3", "3da3ad1d", "9ef5dfa6"),
+    *("88a200c2", "ba513708", "6b80fc9b", "0dec8ff3", "3da3ad1d", "9ef5dfa6", "87078b20"),
 )
 
 

@@ -1,0 +1,379 @@
+"""The two promises of test_released.py for 0.12.0 (87078b20), the first with a ledger.
+
+tests/released/87078b20/README.md describes the record.
+"""
+
+import asyncio
+import contextlib
+import json
+import shlex
+import socket
+from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
+
+import numpy as np
+import pytest
+
+import tmesh
+from tests.sw.node.links import find_free_port
+from tests.test_released import ROOT, ask_socket, enter_release, move_to_free_ports, run_nodes
+from tests.test_released_0dec8ff3 import run_for_answer
+from tests.test_released_3da3ad1d import hash_values
+from tests.test_released_6b80fc9b import check_interface_and_bench
+from tests.test_released_9ef5dfa6 import MATRIX_SCALE
+from tests.test_released_a4464efa import run_to_json
+from tests.test_released_b462a5ac import check_keys, check_names, check_stored_value
+from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.waiting import await_condition, run_patiently
+from tmesh.cli.main import main
+from tmesh.node.members import Swarm
+from tmesh.node.storage import records
+from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
+
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+
+RECORD = ROOT / "tests" / "released" / "87078b20"
+SURFACE, EXPECTED, CALLS = (
+    json.loads((RECORD / f"{name}.json").read_bytes()) for name in ("surface", "expected", "calls")
+)
+
+SWARMS = "plain", "teams"
+NODES = [(swarm, name) for swarm in SWARMS for name in EXPECTED[swarm]["alone"]]
+
+#: The secret key of the owner that is no member.
+STRANGER = bytes(range(32))
+
+
+@pytest.fixture
+def release(tmp_path, monkeypatch):
+    enter_release(RECORD.name, tmp_path, monkeypatch)
+
+
+@pytest.fixture(scope="module")
+def core():
+    with tmesh.open_core() as engine:
+        yield engine
+
+
+def read_complex(name):
+    with np.load(RECORD / "matrices.npz") as archive:
+        return archive[name].astype(np.int64) @ [1, 1j] / MATRIX_SCALE
+
+
+def read_operand(stored):
+    match stored:
+        case [str(name), int(count)]:
+            return read_complex(name)[:count]
+    return stored
+
+
+def read_gates(stored):
+    if isinstance(stored, int):
+        return tmesh.plan_interference(stored)
+    return [(read_complex(name)[row], tuple(qubits)) for name, row, qubits in stored]
+
+
+def run_call(core, method, *stored):
+    arguments = [*map(read_operand, stored)]
+    if method == "weigh":
+        return core.evolve(*arguments, weight=True)
+    if method in ("apply_gates", "evolve_hyperedges"):
+        arguments[0] = read_gates(stored[0])
+    return getattr(core, method)(*arguments)
+
+
+def read_signed(name):
+    stored = json.loads((RECORD / "transfers" / f"{name}.json").read_bytes())
+    return SignedTransfer(bytes.fromhex(stored["body"]), bytes.fromhex(stored["proofs"]))
+
+
+def build_transfer(stored):
+    inputs = tuple(map(bytes.fromhex, stored["inputs"]))
+    outputs = tuple(
+        Output(bytes.fromhex(issuer), asset, amount, bytes.fromhex(owner), team)
+        for issuer, asset, amount, owner, team in stored["outputs"]
+    )
+    fields = {key: stored[key] for key in ("memo", "expiry", "nonce", "team")}
+    return Transfer(inputs, outputs, **fields)
+
+
+def to_plain(value):
+    """Turn tuples into lists and bytes into digits, as the record has them."""
+    return json.loads(json.dumps(value, default=bytes.hex))
+
+
+def check_nested(value, released):
+    """Check each released field, at any depth. Further fields are allowed."""
+    if isinstance(released, dict) and released:
+        for key, field in released.items():
+            check_nested(value[key], field)
+    elif isinstance(released, list):
+        for item, released_item in zip(value, released, strict=True):
+            check_nested(item, released_item)
+    else:
+        assert value == released
+
+
+@contextlib.asynccontextmanager
+async def run_swarm(swarm):
+    """Run all present members of a stored swarm, and yield them by their folders' names."""
+    move_to_free_ports(swarm)
+    names = EXPECTED[swarm]["alone"]
+    async with run_nodes([Path(swarm, name) for name in names]) as nodes:
+        yield dict(zip(names, nodes, strict=True))
+
+
+async def repeat_calls(swarm, nodes):
+    """Repeat each stored call. It must return its old transfer, and refuse another amount."""
+    for call in EXPECTED[swarm]["calls"]:
+        method = getattr(nodes[call["node"]].ledger, call["call"])
+        arguments = call["arguments"]
+        assert (await method(**arguments)).id.hex() == call["transfer"]
+        with pytest.raises(Refused) as refusal:
+            await method(**arguments | {"amount": arguments["amount"] - 1})
+        assert refusal.value.cause == "id-reused"
+
+
+async def await_commit(nodes, transfer_id):
+    await await_condition(lambda: all(node.ledger.receipt(transfer_id) for node in nodes))
+
+
+async def read_balances(nodes):
+    return {name: to_plain(await node.ledger.balance()) for name, node in nodes.items()}
+
+
+async def check_spent(node, name):
+    with pytest.raises(Refused) as refusal:
+        await node.ledger.submit(read_signed(name))
+    assert refusal.value.cause == "spent-input"
+
+
+# Programs
+
+
+@pytest.mark.parametrize("names", ["documented names", "exported names"])
+def test_released_names_take_their_released_arguments(names):
+    check_names(SURFACE[names])
+
+
+def test_released_commands_examples_and_causes_remain():
+    check_commands_and_scenarios(SURFACE)
+    assert [path for path in SURFACE["examples"] if not (ROOT / path).is_file()] == []
+    assert set(EXPECTED["causes"]) <= set(Cause)
+
+
+@pytest.mark.parametrize("name", CALLS)
+def test_a_call_of_the_core_keeps_its_bits(name, core):
+    call, pin = CALLS[name]
+    results = run_call(core, *call)
+    arrays = results if isinstance(results, tuple) else [results]
+    scaled = (np.rint(np.array([x.real, x.imag]) * MATRIX_SCALE).astype(int) for x in arrays)
+    assert hash_values(*scaled) == pin
+
+
+@pytest.mark.parametrize("call", EXPECTED["refused calls"], ids=lambda call: call[0])
+def test_a_refused_call_is_still_refused(call, core):
+    with pytest.raises(tmesh.InvalidInput):
+        run_call(core, *call)
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
+def test_glued_frames_keep_their_bits(arguments, release):
+    glued = run_for_answer(f"glue {arguments}")
+    glued["reasons"] = sorted(set(glued["reasons"]))
+    check_stored_value(glued, EXPECTED["tmesh glue"][arguments])
+
+
+@pytest.mark.parametrize("file", EXPECTED["scenarios"])
+def test_a_scenario_keeps_its_result_and_its_keys(file, release):
+    run = run_to_json(f"run {file}")
+    check_nested(run, EXPECTED["scenarios"][file])
+    if f"run {file}" in SURFACE["json"]:
+        check_keys(f"run {file}", run, SURFACE)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", EXPECTED["blocks"])
+def test_an_export_keeps_its_interface(name, release):
+    check_interface_and_bench(name, EXPECTED["blocks"][name])
+
+
+# Stored data
+
+
+@pytest.mark.parametrize("name", EXPECTED["transfers"])
+def test_a_transfer_keeps_its_bytes_and_its_id(name):
+    released = EXPECTED["transfers"][name]
+    transfer = build_transfer(released)
+    body = read_signed(name).body
+    assert transfer.encode() == body
+    assert transfer.id.hex() == released["id"]
+    assert Transfer.decode(body) == transfer
+
+
+@pytest.mark.parametrize("name", ["committed", "rival", "unsent"])
+def test_a_signature_keeps_its_bytes(name):
+    transfer = build_transfer(EXPECTED["transfers"][name])
+    swarm_id = bytes.fromhex(EXPECTED["plain"]["first"])
+    assert transfer.sign(swarm_id, [STRANGER]) == read_signed(name)
+
+
+@pytest.mark.parametrize("file", EXPECTED["swarms"])
+def test_a_swarm_keeps_its_ids_and_its_teams(file):
+    swarm = Swarm.load(RECORD / file)
+    teams = {team.prefix: list(team.agents) for team in swarm.sections.teams}
+    assert [genesis.id.hex() for genesis in swarm.geneses] == EXPECTED["swarms"][file]["ids"]
+    assert teams == EXPECTED["swarms"][file]["teams"]
+
+
+@pytest.mark.parametrize("file", EXPECTED["receipts"])
+def test_a_receipt_verifies_and_keeps_its_bytes(file, release):
+    swarm_file, released = EXPECTED["receipts"][file]
+    stored = Path(file).read_bytes()
+    assert Receipt.decode(stored).encoded == stored
+    answer = run_for_answer(f"verify {file} --swarm {swarm_file}")
+    check_keys("verify", answer, SURFACE)
+    check_nested(answer, released | {"receipt": stored.hex()})
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh verify"])
+def test_the_command_verify_keeps_its_status_and_its_first_line(arguments, release, capsys):
+    status = main(["verify", *json.loads(arguments)])
+    first_line = capsys.readouterr().out.partition("\n")[0]
+    assert [status, first_line] == EXPECTED["tmesh verify"][arguments]
+
+
+@pytest.mark.parametrize("sources", EXPECTED["merges"])
+def test_a_merge_keeps_its_digest_and_its_findings(sources, release):
+    released = dict(EXPECTED["merges"][sources])
+    status = released.pop("status")
+    check_stored_value(run_for_answer(f"ledger merge {sources}", status), released)
+
+
+@pytest.mark.parametrize(("swarm", "name"), NODES)
+def test_a_journal_keeps_its_records(swarm, name, release):
+    paths = sorted(Path(swarm, name).glob("*.journal"))
+    stored = [[record.hex() for record in records.stored(path)] for path in paths]
+    assert hash_values(stored) == EXPECTED[swarm]["journals"][name]
+
+
+async def describe_node(node, calls):
+    """Return the fields that the record has of a node that runs alone."""
+    ledger = node.ledger
+    status = node.status()["ledger"]
+    balance, coins, unowned = await asyncio.gather(
+        ledger.balance(), ledger.coins(), ledger.coins(b"")
+    )
+    receipts = [ledger.receipt(bytes.fromhex(call["transfer"])) for call in calls]
+    return {
+        "agent": node.agent,
+        "key": ledger.key,
+        "first": ledger.swarm_id,
+        "teams": {team: [own["height"], own["halted"]] for team, own in status["teams"].items()},
+        "followed": sorted(status["followed"].items()),
+        "balance": balance,
+        "coins": sorted(coins),
+        "without an owner": unowned,
+        "receipts": [receipt and receipt.id for receipt in receipts],
+    }
+
+
+@pytest.mark.parametrize(("swarm", "name"), NODES)
+def test_a_node_finds_its_coins_heights_and_receipts_in_its_own_files(swarm, name, release):
+    move_to_free_ports(swarm)
+
+    async def work():
+        async with run_nodes([Path(swarm, name)]) as (node,):
+            return await describe_node(node, EXPECTED[swarm]["calls"])
+
+    for _ in range(2):  # the first start may rewrite files
+        assert to_plain(run_patiently(work())) == EXPECTED[swarm]["alone"][name]
+
+
+def test_a_node_serves_the_released_metrics(release):
+    folder = move_to_free_ports("plain")[0]
+    address = f"127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
+    settings = (folder / "node.toml").read_text(encoding="utf-8")
+    (folder / "node.toml").write_text(f'metrics = "{address}"\n{settings}', encoding="utf-8")
+
+    def read_names():
+        with build_opener(ProxyHandler({})).open(f"http://{address}/metrics") as page:
+            lines = page.read().decode().splitlines()
+        return {line.split()[0].partition("{")[0] for line in lines}
+
+    async def work():
+        async with run_nodes([folder]):
+            assert set(EXPECTED["metrics"]) <= await asyncio.to_thread(read_names)
+
+    run_patiently(work())
+
+
+def test_old_ids_pay_once_and_old_transfers_keep_their_fate(release):
+    released = EXPECTED["plain"]
+
+    async def work():
+        async with run_swarm("plain") as nodes:
+            await repeat_calls("plain", nodes)
+            in_doubt = bytes.fromhex(released["calls"][-1]["transfer"])
+            await await_commit(nodes.values(), in_doubt)
+            assert await read_balances(nodes) == released["balances"]
+
+            await check_spent(nodes["3"], "rival")
+            for name in "committed", "unsent":
+                receipt = await nodes["3"].ledger.submit(read_signed(name))
+                assert receipt.id.hex() == EXPECTED["transfers"][name]["id"]
+
+    run_patiently(work())
+
+
+def test_coins_that_crossed_teams_are_spent_once(release):
+    async def work():
+        async with run_swarm("teams") as nodes:
+            await repeat_calls("teams", nodes)
+            assert await read_balances(nodes) == EXPECTED["teams"]["balances"]
+            await check_spent(nodes["echo"], "crossed-again")
+
+            # The earlier members certified the transfer that made golf's only coin.
+            receipt = await nodes["golf"].ledger.pay(33, "credit", nodes["echo"].agent)
+            receipt.verify(Swarm.load("teams/golf/swarm.json"))
+            assert await nodes["golf"].ledger.balance() == []
+
+    run_patiently(work())
+
+
+def test_the_socket_and_the_commands_keep_their_keys_and_statuses(release, capsys):
+    folder = Path("plain/0")
+    order = {"amount": 1, "asset": "credit", "to": 1}
+    calls = {
+        "issue": order,
+        "pay": order,
+        "receipt": {"id": EXPECTED["transfers"]["committed"]["id"]},
+        "submit": json.loads(Path("transfers/unsent.json").read_bytes()),
+        "coins": {},
+        "balance": {},
+    }
+
+    async def run_command(arguments):
+        status = await asyncio.to_thread(main, shlex.split(f"ledger {arguments} --json"))
+        return status, json.loads(capsys.readouterr().out)
+
+    async def work():
+        async with run_swarm("plain") as nodes:
+            watched = asyncio.create_task(ask_socket(folder, "ledger", watch={}))
+            for name, arguments in calls.items():
+                reply = await ask_socket(folder, "ledger", **{name: arguments})
+                check_keys(f"socket {name}", reply, SURFACE)
+            check_keys("socket watch", await watched, SURFACE)
+            check_keys("socket status", await ask_socket(folder, "status"), SURFACE)
+            refusal = await ask_socket(folder, "ledger", pay=order | {"amount": 10**6})
+            check_keys("socket refusal", refusal, SURFACE)
+
+            for name, arguments in ("pay", "1 credit --to 1"), ("balance", ""):
+                status, answer = await run_command(f"{name} {folder} {arguments}")
+                assert status == 0
+                check_keys(f"ledger {name}", answer, SURFACE)
+            status, answer = await run_command(f"submit {folder} transfers/rival.json")
+            assert (status, answer["cause"]) == (1, "spent-input")
+            assert nodes["0"].status()["ledger"]["teams"][""]["halted"] is None
+
+    run_patiently(work())
