@@ -142,7 +142,12 @@ class Genesis:
     @property
     def has_ledger(self) -> bool:
         """Whether the swarm has the rule `ledger`."""
-        return self.sections is not None and self.sections.ledger
+        return self.ledger_version > 0
+
+    @property
+    def ledger_version(self) -> int:
+        """The version of the ledger's rules, or 0 without a ledger."""
+        return 0 if self.sections is None else self.sections.ledger_version
 
     def find_deciders(self, resource: bytes) -> Deciders:
         """Return the team that owns a resource, or else the whole swarm."""

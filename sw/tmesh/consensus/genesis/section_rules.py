@@ -1,12 +1,14 @@
 """The rules of a swarm that runs the protocol *sections*."""
 
+import reprlib
 import unicodedata
 from collections.abc import Mapping
 from functools import partial
-from typing import Annotated, Any, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import (
     AfterValidator,
+    BeforeValidator,
     Field,
     SerializerFunctionWrapHandler,
     model_serializer,
@@ -24,6 +26,13 @@ Member = Annotated[int, Field(ge=0, lt=AGENTS, strict=True)]
 
 #: A transfer names a team in so many bytes at most.
 MAX_LEDGER_PREFIX_BYTES = 255
+
+
+def _check_ledger(rule: object) -> object:
+    """Allow one spelling of each version, since the swarm's id is a hash of the rules."""
+    if not isinstance(rule, bool) and (type(rule) is not int or rule != 2):
+        raise InvalidInput(f"it must be false, true for version 1, or 2, not {reprlib.repr(rule)}")
+    return rule
 
 
 class Team(Settings):
@@ -84,8 +93,14 @@ class SectionRules(Settings):
     hashed_proposals: bool = False
     """Let every proposal name its openings by hash, which earlier releases cannot read. Otherwise
     only a section of over 1 MB is named so. `tmesh genesis` sets this for a new swarm."""
-    ledger: bool = False
-    """Keep a ledger of transfers, which releases before 0.12.0 cannot. Once on, it stays on."""
+    ledger: Annotated[bool | Literal[2], BeforeValidator(_check_ledger)] = False
+    """Keep a ledger of transfers: 2 selects version 2 of its rules, and true the slower version 1.
+    Once on, it stays on, and its version never falls. Version 2 needs release 0.13.0."""
+
+    @property
+    def ledger_version(self) -> int:
+        """The version of the ledger's rules, or 0 without a ledger."""
+        return int(self.ledger)
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
@@ -119,6 +134,8 @@ class SectionRules(Settings):
             raise InvalidInput("protocol: a swarm of sections cannot go back to rounds")
         if self.ledger and not successor.ledger:
             raise InvalidInput("ledger: a swarm keeps its ledger for good")
+        if successor.ledger_version < self.ledger_version:
+            raise InvalidInput(f"ledger: a swarm cannot go back from version {self.ledger_version}")
         old, new = ({team.prefix for team in rules.teams} for rules in (self, successor))
         if old != new:
             prefix = min(old ^ new)

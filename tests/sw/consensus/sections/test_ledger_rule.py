@@ -32,3 +32,17 @@ def test_only_a_ledger_limits_a_prefix_to_255_bytes():
     check_prefix("ä" * 128, ledger=False)
     with pytest.raises(InvalidInput, match=r"\Ateams: with a ledger, .* at most 255 bytes\Z"):
         check_prefix("ä" * 128, ledger=True)
+
+
+def test_the_version_can_rise_but_not_fall():
+    second = SectionRules(ledger=2)
+    for present in (OFF, ON, second):
+        present.check_successor(second)
+    with pytest.raises(InvalidInput, match=r"\Aledger: a swarm cannot go back from version 2\Z"):
+        second.check_successor(ON)
+
+
+@pytest.mark.parametrize("rule", [0, 1, 3, 2.0, "2"])
+def test_each_version_has_one_spelling(rule):
+    with pytest.raises(InvalidInput, match=r"\Aledger: it must be false, true for version 1, or 2"):
+        SectionRules(ledger=rule)
