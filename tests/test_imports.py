@@ -294,7 +294,7 @@ def test_public_classes_outside_legacy_have_distinct_names() -> None:
     assert shared == {"Kind": {"tmesh.core.isa.frames", "tmesh.fusion.kind"}}
 
 
-HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"
+HEAVY = "numba networkx pydantic cryptography nacl matplotlib scipy amaranth"
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.wire import Signer
-from tmesh.consensus.wire.keys import verify_signature
+from tmesh.consensus.wire.keys import verify_with_openssl
 from tmesh.node import testnet
 from tmesh.support.errors import ToolError
 from tmesh_lab.experiments import etcd, ledger_node, live
@@ -191,7 +191,9 @@ def _read_reply(process: subprocess.Popen[str]) -> Any:
 def _sample_signature_checks() -> Iterator[list[float]]:
     """Collect the processor seconds of a check now and then, as a shared core's speed drifts."""
     signer, message = Signer.generate(0), bytes(48)
-    check = partial(verify_signature, signer.public, signer.swarm + message, signer.sign(message))
+    signature = signer.sign(message)
+    # The unit stays OpenSSL's check, so that the figures of all releases compare.
+    check = partial(verify_with_openssl, signer.public, signer.swarm + message, signature)
     timer = timeit.Timer(check, setup=check, timer=time.thread_time)
     samples: list[float] = []
     is_done = threading.Event()

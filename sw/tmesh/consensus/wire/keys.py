@@ -2,22 +2,25 @@
 
 import functools
 import hashlib
+import logging
 import secrets
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Self
 
 from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric.ed25519 import (
-    Ed25519PrivateKey,
-    Ed25519PublicKey,
-)
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+from nacl.bindings import crypto_sign, crypto_sign_open, crypto_sign_seed_keypair
+from nacl.exceptions import BadSignatureError
 
 from tmesh.consensus.wire.curve import flaw
+from tmesh.consensus.wire.edge_signatures import EDGE_SIGNATURES
 from tmesh.consensus.wire.encoding import array, number, octets
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.consensus.wire.vote_keys import VoteKeys, VoteSigner
+
+log = logging.getLogger("tmesh.node")
 
 KEY_BYTES, SIGNATURE_BYTES, SWARM_BYTES = 32, 64, 32
 
@@ -30,6 +33,9 @@ _FIRST_RELEASE = (b"\x88\x6dtmesh event 1", b"\x85\x6ctmesh vote 1")
 
 #: Remembered verdicts on signatures, about 400 bytes each.
 REMEMBERED = 1 << 16
+
+# A wallet makes a `Signer` for each transfer, and a key pair costs as much as a signature.
+_derive_key_pair = functools.lru_cache(16)(crypto_sign_seed_keypair)
 
 
 class Signer:
@@ -46,7 +52,7 @@ class Signer:
         self.author = number("author", author)
         self.secret = octets("secret", secret, KEY_BYTES)
         self.swarm = octets("swarm", swarm, SWARM_BYTES)
-        self._key = Ed25519PrivateKey.from_private_bytes(secret)
+        self._public, self._private = _derive_key_pair(self.secret)
 
     @classmethod
     def generate(cls, author: int) -> "Signer":
@@ -65,11 +71,11 @@ class Signer:
     @property
     def public(self) -> bytes:
         """The public key, 32 bytes."""
-        return self._key.public_key().public_bytes_raw()
+        return self._public
 
     def sign(self, message: bytes) -> bytes:
         """Sign the swarm id followed by `message`, and return the 64-byte signature."""
-        return self._key.sign(self.swarm + message)
+        return crypto_sign(self.swarm + message, self._private)[:SIGNATURE_BYTES]
 
 
 class KeySet:
@@ -141,7 +147,7 @@ class KeySet:
     def verify(self, author: int, message: bytes, signature: bytes) -> bool:
         """Return whether agent `author` signed the message in this swarm.
 
-        The check is OpenSSL's cofactorless Ed25519 verification (RFC 8032, 5.1.7). It refuses
+        The verdict is that of OpenSSL's cofactorless verification (RFC 8032, 5.1.7). It refuses
         signatures that are not encoded canonically, or whose curve point is outside the prime-order
         subgroup.
         """
@@ -204,10 +210,45 @@ _verdicts: dict[tuple[bytes, bytes, bytes], bool] = {}
 
 
 def verify_signature(key: bytes, message: bytes, signature: bytes) -> bool:
-    """Return whether the owner of any public `key` has signed `message`."""
+    """Return whether the owner of any public `key` has signed `message`.
+
+    All members must give one verdict, which is OpenSSL's. libsodium takes half the time and accepts
+    a subset, so OpenSSL decides only the signatures that libsodium refuses.
+    """
+    if is_libsodium_strict() and _verify_with_libsodium(key, message, signature):
+        return True
+    return verify_with_openssl(key, message, signature)
+
+
+def verify_with_openssl(key: bytes, message: bytes, signature: bytes) -> bool:
+    """Give the verdict of `verify_signature` with OpenSSL alone."""
     try:
         _public(key).verify(signature, message)
     except (InvalidSignature, ValueError):
+        return False
+    return True
+
+
+@functools.cache
+def is_libsodium_strict() -> bool:
+    """Tell whether the installed libsodium refuses each edge signature that OpenSSL refuses.
+
+    A node with a more lenient build would accept transfers that the other members refuse.
+    """
+    for name, case in EDGE_SIGNATURES.items():
+        if _verify_with_libsodium(*case) and not verify_with_openssl(*case):
+            log.warning("libsodium accepts a false signature (%s), so OpenSSL checks all", name)
+            return False
+    return True
+
+
+def _verify_with_libsodium(key: bytes, message: bytes, signature: bytes) -> bool:
+    # libsodium takes both lengths on trust, and would read the message as the signature's end.
+    if len(key) != KEY_BYTES or len(signature) != SIGNATURE_BYTES:
+        return False
+    try:
+        crypto_sign_open(signature + message, key)
+    except BadSignatureError:
         return False
     return True
 

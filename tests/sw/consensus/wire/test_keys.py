@@ -185,8 +185,10 @@ def test_only_the_first_releases_messages_may_lack_a_swarm_id(
 def test_a_verdict_is_remembered_for_its_key_message_and_signature_up_to_a_limit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    checked, load = [], Ed25519PublicKey.from_public_bytes
-    monkeypatch.setattr(module, "_public", lambda key: checked.append(key) or load(key))
+    checked, verify = [], module.verify_signature
+    monkeypatch.setattr(
+        module, "verify_signature", lambda *case: checked.append(case) or verify(*case)
+    )
     monkeypatch.setattr(module, "_verdicts", {})
     monkeypatch.setattr(module, "REMEMBERED", 3)
     good = SIGNERS[0].sign(b"a")
