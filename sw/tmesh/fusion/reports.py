@@ -103,6 +103,19 @@ def is_trail(report: bytes) -> bool:
     return report.startswith(_TRAIL_CODE)
 
 
+def name_kind(evidence: AgentEvidence | None) -> str | None:
+    """Name the kind of valid `evidence`, or return None for an abstention."""
+    if evidence is None:
+        return None
+    return "choice" if isinstance(evidence, str | Mapping) else _find_kind(evidence).name
+
+
+def count_kinds(reports: Collection[bytes]) -> dict[str, int]:
+    """Count the well-formed `reports` of each kind, without decoding them."""
+    codes = Counter(report[:1] for report in reports if report)
+    return {read_kind(Reader(code)).name: count for code, count in codes.items()}
+
+
 def find_leading_kind(reports: Collection[bytes]) -> str | None:
     """Name the kind with more well-formed `reports` than any other, without decoding them."""
     counts = Counter(report[0] for report in reports if report).most_common(2)

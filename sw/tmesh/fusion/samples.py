@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
-from scipy.spatial.transform import Rotation
+import numpy.typing as npt
 
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.direction import Direction
@@ -27,6 +27,8 @@ from tmesh.fusion.transactions.kind import Transaction
 from tmesh.support import plugs
 
 if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
+
     from tmesh.core.devices import TensorCore
 
 
@@ -71,9 +73,15 @@ def check_parts() -> bool:
     A single link joins a clique of four and a triangle. Two rows outvote a false repeat.
     """
     pairs = [(0, 1), (0, 1), *itertools.combinations(range(4), 2), (3, 4), (4, 5), (4, 6), (5, 6)]
-    rotations = Rotation.from_quat([[row == 0, 0, 0, 1] for row in range(len(pairs))])
+    rotations = _make_rotation([[row == 0, 0, 0, 1] for row in range(len(pairs))])
     found = find_frames(pairs, rotations, resilience=1)
     return found.parts.tolist() == [0, 0, 0, 0, 1, 1, 1] and not found.kept[0]
+
+
+def _make_rotation(quaternion: npt.ArrayLike) -> "Rotation":
+    from scipy.spatial.transform import Rotation  # the sample of transactions must not load SciPy
+
+    return Rotation.from_quat(quaternion)
 
 
 def _state_directions() -> list[Direction]:
@@ -81,7 +89,7 @@ def _state_directions() -> list[Direction]:
 
 
 def _state_attitudes() -> list[Attitude]:
-    return [Attitude(Rotation.from_quat([90, i**3, -40, 70])) for i in range(4)]
+    return [Attitude(_make_rotation([90, i**3, -40, 70])) for i in range(4)]
 
 
 def _state_beliefs() -> list[Transaction]:
@@ -91,22 +99,22 @@ def _state_beliefs() -> list[Transaction]:
 
 def _state_links() -> list[Frames]:
     """Return a complete mesh of five with small errors, in which agents 1 and 3 lie."""
-    bodies = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
+    bodies = [_make_rotation([i, 2 - i, i * i, 3]) for i in range(5)]
     links: list[dict[int, Rotation]] = [{} for _ in bodies]
     for i, j in itertools.permutations(range(5), 2):
-        links[i][j] = Rotation.from_quat([i, -j, 1, 300]) * bodies[i] * bodies[j].inv()
-    links[1][3] = links[3][1] = Rotation.identity()
+        links[i][j] = _make_rotation([i, -j, 1, 300]) * bodies[i] * bodies[j].inv()
+    links[1][3] = links[3][1] = _make_rotation([0, 0, 0, 1])
     return [Frames(stated) for stated in links]
 
 
 def _state_sequence() -> list[Frames]:
     """Return 70 agents in a row with small errors, of which every fifth has a false link."""
-    bodies = [Rotation.from_quat([i % 7, 2 - i % 5, 0.3 + i / 9, 3.1]) for i in range(70)]
+    bodies = [_make_rotation([i % 7, 2 - i % 5, 0.3 + i / 9, 3.1]) for i in range(70)]
     links: list[dict[int, Rotation]] = [{} for _ in bodies]
     for i, j in itertools.combinations(range(70), 2):
         if j - i < 4:
             error = [i % 3, -(j % 4), 1, 2 if (i % 5, j - i) == (0, 2) else 300]
-            links[i][j] = Rotation.from_quat(error) * bodies[i] * bodies[j].inv()
+            links[i][j] = _make_rotation(error) * bodies[i] * bodies[j].inv()
     return [Frames(stated, one_sided=True) for stated in links]
 
 
@@ -115,7 +123,7 @@ def _state_room() -> list[Frames]:
     links: list[dict[int, Rotation]] = [{} for _ in range(18)]
     for i, j in itertools.combinations(range(18), 2):
         is_turned = i < 10 <= j and (i + j) % 5 < 2
-        links[i][j] = Rotation.from_quat([i % 3, -(j % 4), 300 * is_turned, 300])
+        links[i][j] = _make_rotation([i % 3, -(j % 4), 300 * is_turned, 300])
     return [Frames(stated, one_sided=True) for stated in links]
 
 

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import Callable, Collection, Hashable, Mapping
+from collections.abc import Callable, Collection, Hashable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -14,10 +14,10 @@ from tmesh.core.devices import Device
 from tmesh.core.tiers import log_older_design
 from tmesh.fusion import KINDS, Value, check_device, collapse
 from tmesh.fusion.kinds import find_simple_kind, has_own_arithmetic, match_arithmetic
-from tmesh.fusion.reports import find_leading_kind
+from tmesh.fusion.reports import count_kinds, find_leading_kind
 from tmesh.fusion.section import find_winning_kind
 from tmesh.node.accelerator import Accelerator
-from tmesh.node.warm_up import TrailKernels, open_model
+from tmesh.node.warm_up import LazyKernels, open_model, plan_lazy_kernels
 from tmesh.support.errors import NotSupported
 
 #: The kinds that bring their own arithmetic, whatever the genesis says.
@@ -57,7 +57,8 @@ class Collapser:
     """Computes a node's collapses: at once if they are light, and else in their lane's turn.
 
     Slots and ticks each have a lane, so that neither delays the other. `run` calls a function
-    unless the node has stopped, and stops the node if the function raises.
+    unless the node has stopped, and stops the node if the function raises. `agents` is the
+    size of the swarm.
     """
 
     def __init__(
@@ -66,9 +67,11 @@ class Collapser:
         accelerator: Accelerator,
         run: Callable[[Callable[[], None]], None],
         stack: contextlib.AsyncExitStack,
+        agents: int = 0,
     ) -> None:
         self._rules, self._accelerator, self._run = rules, accelerator, run
-        self.kernels = TrailKernels(run)
+        #: The kernels that load at their first use, by kind.
+        self.kernels = plan_lazy_kernels(rules, agents, run)
         self._model, self._loop = open_model(rules), asyncio.get_running_loop()
         # Each lane runs one job, and may have left another one behind on a hung device.
         self._threads = ThreadPoolExecutor(4, "collapse")
@@ -81,8 +84,8 @@ class Collapser:
         """Compute a job, which replaces any waiting one with the same `key`."""
         if self._is_light(job.reports.values()):
             lane.deliver(job.token, _fuse(job, self._model))
-        elif self.awaits_kernels(job.reports):
-            self.kernels.call_when_ready(partial(self.submit, lane, key, job))
+        elif kernels := self.find_awaited(job):
+            kernels.call_when_ready(partial(self.submit, lane, key, job))
         else:
             lane.jobs[key] = job
             if lane.worker is None or lane.worker.done():
@@ -92,9 +95,19 @@ class Collapser:
         """Compute a job on which no vote depends, without the device and outside the lanes."""
         return await asyncio.to_thread(_fuse, job, open_model(self._rules))
 
-    def awaits_kernels(self, reports: Mapping[int, bytes]) -> bool:
-        """Tell whether the collapse of `reports` must wait until the node can fuse trails."""
-        return not self.kernels.is_ready and find_leading_kind(reports.values()) == "trail"
+    def find_missing(self, kind: str | None) -> LazyKernels | None:
+        """Return the kernels that the node must load before it can fuse a kind, if any."""
+        kernels = None if kind is None else self.kernels.get(kind)
+        return None if kernels is None or kernels.is_ready else kernels
+
+    def find_awaited(self, job: Collapse) -> LazyKernels | None:
+        """Return the kernels for which a job must wait, if any."""
+        kinds = count_kinds(job.reports.values())
+        if not any(map(self.find_missing, kinds)):
+            return None
+        if len(kinds) == 1:  # that spares the decoding
+            return self.find_missing(*kinds)
+        return self.find_missing(find_winning_kind(job.reports, job.agents))
 
     def name_device(self) -> str:
         """Name the node's device if it works and can fuse any kind, and else the model."""

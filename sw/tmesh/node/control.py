@@ -7,6 +7,7 @@ lists the commands.
 import asyncio
 import contextlib
 import dataclasses
+import importlib
 import json
 import select
 import socket
@@ -33,6 +34,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
 from tmesh.node.streams.server import serve_stream
+from tmesh.node.warm_up import GEOMETRIC_KINDS
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
 #: The most bytes of a line.
@@ -94,6 +96,7 @@ class Control:
                 command = parse_line(await reader.readline())
                 check_arguments(command)
                 warnings = warn_of_unused(command)
+                await _import_rotations(command)
                 await self._number_neighbours(command)
                 if fields := command.get("track"):
                     name, max_age = (fields["resource"], fields["hertz"]), fields.get("max_age")
@@ -173,6 +176,14 @@ class Control:
                         yield reply
             case _:
                 raise InvalidInput("control: `resource` and `swarm` must be text")
+
+
+async def _import_rotations(command: dict[str, Any]) -> None:
+    """Import SciPy in a thread if a command's evidence needs it, so that the node runs on."""
+    for name, fields in command.items():
+        kind = fields.get("kind") if isinstance(fields, dict) else None
+        if name == "certify_frames" or kind in (*GEOMETRIC_KINDS, "trail"):
+            await asyncio.to_thread(importlib.import_module, "scipy.spatial.transform")
 
 
 def _select_keys(fields: dict[str, Any], *keys: str) -> dict[str, Any]:

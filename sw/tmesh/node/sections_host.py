@@ -36,9 +36,9 @@ from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import octets
-from tmesh.fusion import KINDS, Value, check_report, encode_evidence
-from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable, is_simple_evidence
-from tmesh.fusion.reports import is_trail
+from tmesh.fusion import Value, check_report, encode_evidence
+from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable
+from tmesh.fusion.reports import count_kinds, name_kind
 from tmesh.fusion.section import find_cause, measure_spread
 from tmesh.fusion.transactions.causes import Undecided
 from tmesh.node.absences import Absences
@@ -56,6 +56,7 @@ from tmesh.node.network.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.storage.archive import Archive
 from tmesh.node.streams.host import StreamHost
+from tmesh.node.warm_up import LazyKernels
 from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
@@ -108,7 +109,9 @@ class SectionsHost(MeshHost):
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         assert self.swarm.sections is not None
-        self._collapser = Collapser(self.swarm.sections, self.accelerator, self._run, stack)
+        self._collapser = Collapser(
+            self.swarm.sections, self.accelerator, self._run, stack, len(self.swarm.members)
+        )
         self._lane = CollapseQueue(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
@@ -127,9 +130,8 @@ class SectionsHost(MeshHost):
         if interface := home.settings.multicast:
             group = Multicast(interface, self.directory.network_id, self.directory.me)
             self._group = stack.enter_context(contextlib.closing(group))
-        self._kernels = self._collapser.kernels
-        #: The slots whose evidence waits for those kernels.
-        self._delayed: set[Slot] = set()
+        #: The slots whose evidence waits for kernels.
+        self._delayed: dict[Slot, LazyKernels] = {}
         self.agent = self._make_agent()
         if self.ledger is not None:
             self.ledger.attach(self.agent, self._membership)
@@ -140,8 +142,9 @@ class SectionsHost(MeshHost):
     # Calls
 
     def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
-        if is_trail(self._encode_evidence(evidence)):
-            self._kernels.start()
+        self._encode_evidence(evidence)
+        if kernels := self._collapser.find_missing(name_kind(evidence)):
+            kernels.start()
         self.beliefs.store(resource, evidence, limits)
         for asked in self.agent.list_unanswered():
             if asked.slot in self.beliefs:
@@ -286,7 +289,7 @@ class SectionsHost(MeshHost):
     async def _check_part(self, certificate: ValueCertificate) -> None:
         """Fuse the node's section, if the slot ended before it could tell whether it counted."""
         part = self._parts.get(certificate.slot, _Part())
-        if part.unchecked is None or self._collapser.awaits_kernels(part.unchecked.reports):
+        if part.unchecked is None or self._collapser.find_awaited(part.unchecked):
             return
         if await self._collapser.fuse_aside(part.unchecked) == certificate.verdict:
             own = part.unchecked.reports.get(self.agent.me, b"")
@@ -301,7 +304,7 @@ class SectionsHost(MeshHost):
                 labels.update(named)
         return labels
 
-    # The kernels for trails
+    # The kernels that load at their first use
 
     def _state(
         self, state: _Statement, slot: Slot, evidence: Evidence | None
@@ -311,40 +314,41 @@ class SectionsHost(MeshHost):
         A node that signed first would miss the slot's deadlines while it compiles.
         """
         is_decider = self.swarm.genesis.find_deciders(slot.resource).members >> self.agent.me & 1
-        has_trail = not is_simple_evidence(evidence) and KINDS["trail"].accepts(evidence)
-        needs_kernels = has_trail or self._awaits_kernels(slot)
+        kernels = self._collapser.find_missing(name_kind(evidence)) or self._find_awaited(slot)
         has_stated = slot not in self._delayed and self.agent.find_report(slot) is not None
-        if self._kernels.is_ready or not is_decider or not needs_kernels or has_stated:
+        if kernels is None or not is_decider or has_stated:
             return state(slot, evidence)
         snapshot = freeze_evidence(evidence)
 
         def resume() -> None:
-            self._delayed.discard(slot)
+            self._delayed.pop(slot, None)
             self._news.publish(slot, slot)
-            if self._membership.admits_slot(slot):
-                self.act(state(slot, snapshot))
+            if self._membership.admits_slot(slot):  # the others' kind may need further kernels
+                self.act(self._state(state, slot, snapshot))
 
-        self._delayed.add(slot)
-        self._kernels.call_when_ready(resume)
+        self._delayed[slot] = kernels
+        kernels.call_when_ready(resume)
         return []
 
-    def _awaits_kernels(self, slot: Slot) -> bool:
-        """Tell whether the kernels are missing, and this node or f + 1 others state trails."""
-        if self._kernels.is_ready:
-            return False
+    def _find_awaited(self, slot: Slot) -> LazyKernels | None:
+        """Return missing kernels that this node's evidence needs, or that of f + 1 others."""
+        if slot in self._delayed and not self._delayed[slot].is_ready:
+            return self._delayed[slot]
         instance = self.agent.instances.get(slot.id)
-        if slot in self._delayed or instance is None:
-            return slot in self._delayed
+        if instance is None or slot.is_of_ledger:
+            return None
         reports, faults = instance.section.reports, instance.scope.deciders.faults
-        is_own = is_trail(reports.get(self.agent.me, b""))
-        return is_own or sum(map(is_trail, reports.values())) > faults
+        own = count_kinds([reports.get(self.agent.me, b"")])
+        common = [kind for kind, count in count_kinds(reports.values()).items() if count > faults]
+        return next(filter(None, map(self._collapser.find_missing, [*own, *common])), None)
 
     def _expire(self, seconds: float, timer: Timer) -> list[SectionEffect]:
         """Pass a timer to the agent. A slot that awaits the kernels starts it again after them."""
         instance = self.agent.instances.get(timer[0])
-        if instance is None or not self._awaits_kernels(instance.scope.slot):
+        kernels = None if instance is None else self._find_awaited(instance.scope.slot)
+        if kernels is None:
             return self.agent.expire(timer)
-        self._kernels.call_when_ready(partial(self.act, [SetTimer(seconds, timer)]))
+        kernels.call_when_ready(partial(self.act, [SetTimer(seconds, timer)]))
         return []
 
     # The agent
@@ -368,8 +372,9 @@ class SectionsHost(MeshHost):
             swarm = self.directory, self.swarm.generation
             self._broadcaster = Broadcaster(self._group, self.messenger, *swarm)
         super()._resume()
-        if self.beliefs.has_kind("trail"):
-            self._kernels.start()
+        for kind, kernels in self._collapser.kernels.items():
+            if self.beliefs.has_kind(kind):
+                kernels.start()
         self.act(self.agent.start())
 
     def _find_neighbours(self) -> int:

@@ -2,6 +2,7 @@
 
 The first decision is then as quick as the rest, and a faulty compiler or cache costs no vote.
 The kernels for trails take long, so a node compiles and checks them only once it meets a trail.
+A swarm with version 2 of the ledger may never need geometry, so its nodes defer those kernels too.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device, open_idle_device
 from tmesh.fusion import KINDS
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
-from tmesh.support.compiled import stop_interpreting
+from tmesh.support.compiled import defer_readers, stop_interpreting
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 from tmesh.support.owners import is_present
@@ -30,6 +31,9 @@ log = logging.getLogger("tmesh.node")
 
 #: The first bytes of the digest of the golden models' entropies in `_check_batch_kernels`.
 _BATCH_DIGEST = "2bf51b661ad8a46c"
+
+#: The kinds whose kernels need Numba and SciPy, apart from trails.
+GEOMETRIC_KINDS = ("direction", "attitude", "frames", "map")
 
 
 def open_model(rules: SectionRules) -> Device:
@@ -41,20 +45,33 @@ def open_model(rules: SectionRules) -> Device:
 
 
 async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
-    """Compile the fusion of all kinds but trails in a worker thread, or load it from the disk.
+    """Compile the fusions that a node needs from its start in a worker thread, or load them.
 
     That happens once in a process. Raises `ToolError` if the compiled code gives wrong bits.
     """
     count_threads()  # a bad setting stops the node now, and not at its first trail
     stop_interpreting()
     config = open_model(rules).config
-    await asyncio.get_running_loop().run_in_executor(None, _compile, config)
-    # In doubt, the loop of arithmetic 5 needs the search and the multigrid at any size.
-    is_looped = config.arithmetic == 5
-    if is_looped or (config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group):
-        await asyncio.get_running_loop().run_in_executor(None, _compile_cuts)
-    if is_looped or (config.arithmetic == 4 and agents > MAX_HYPEREDGE):
-        await asyncio.get_running_loop().run_in_executor(None, _compile_hyperedges)
+    loop = asyncio.get_running_loop()
+    await loop.run_in_executor(None, _compile_transactions, config)
+    if _defers_geometry(rules):
+        defer_readers()
+    else:
+        await loop.run_in_executor(None, _compile_geometry, config, agents)
+
+
+def plan_lazy_kernels(
+    rules: SectionRules, agents: int, run: Callable[[Callable[[], None]], None]
+) -> dict[str, "LazyKernels"]:
+    """Return the kernels that `compile_fusion` leaves out, by the name of each kind that uses them.
+
+    `run` is as in `LazyKernels`.
+    """
+    kernels = {"trail": LazyKernels(_compile_trails, run)}
+    if _defers_geometry(rules):
+        compile_all = functools.partial(_compile_geometry, open_model(rules).config, agents)
+        kernels |= dict.fromkeys(GEOMETRIC_KINDS, LazyKernels(compile_all, run))
+    return kernels
 
 
 def fill_cache() -> None:
@@ -64,7 +81,8 @@ def fill_cache() -> None:
     from tmesh.support.machine_code import failures
 
     stop_interpreting()
-    _compile(CoreConfig())
+    _compile_transactions(CoreConfig())
+    _compile_samples(CoreConfig())
     _check_sample("frames", CoreConfig(arithmetic=5))
     _compile_cuts()
     _compile_hyperedges()
@@ -77,15 +95,18 @@ def fill_cache() -> None:
         raise FileError(f"the kernels were not stored: {failures[0]}")
 
 
-class TrailKernels:
-    """Compiles the fusion of trails in a thread on demand, and delays the calls that need it.
+class LazyKernels:
+    """Calls `compile_all` in a thread on demand, and delays the calls that need those kernels.
 
     `run` calls a function unless the node has stopped, and stops the node if the function raises.
     """
 
-    def __init__(self, run: Callable[[Callable[[], None]], None]) -> None:
+    def __init__(
+        self, compile_all: Callable[[], None], run: Callable[[Callable[[], None]], None]
+    ) -> None:
+        self._compile_all = compile_all
         self._run = run
-        #: Whether a collapse of trails would start at once.
+        #: Whether a collapse with these kernels would start at once.
         self.is_ready = False
         self._waiting: list[Callable[[], None]] = []
         self._job: asyncio.Future[None] | None = None
@@ -93,7 +114,7 @@ class TrailKernels:
     def start(self) -> None:
         """Start to compile, unless that has begun."""
         if self._job is None:
-            self._job = asyncio.get_running_loop().run_in_executor(None, _compile_trails)
+            self._job = asyncio.get_running_loop().run_in_executor(None, self._compile_all)
             self._job.add_done_callback(self._finish)
 
     def call_when_ready(self, call: Callable[[], None]) -> None:
@@ -105,6 +126,28 @@ class TrailKernels:
         self.is_ready, waiting, self._waiting = True, self._waiting, []
         for call in (job.result, *waiting):
             self._run(call)
+
+
+def _defers_geometry(rules: SectionRules) -> bool:
+    return rules.ledger_version >= 2
+
+
+def _compile_geometry(config: CoreConfig, agents: int) -> None:
+    _compile_samples(config)
+    # In doubt, the loop of arithmetic 5 needs the search and the multigrid at any size.
+    is_looped = config.arithmetic == 5
+    if is_looped or (config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group):
+        _compile_cuts()
+    if is_looped or (config.arithmetic == 4 and agents > MAX_HYPEREDGE):
+        _compile_hyperedges()
+
+
+@functools.cache
+def _compile_transactions(config: CoreConfig) -> None:
+    """Compile the kernels of single transactions and of blocks. They need no Numba."""
+    log.info("loading the compiled fusion; a machine's first start compiles it")
+    _check_sample("transaction", config)
+    _check_batch_kernels()
 
 
 @functools.cache
@@ -133,16 +176,15 @@ def _compile_trails() -> None:
 
 
 @functools.cache
-def _compile(config: CoreConfig) -> None:
+def _compile_samples(config: CoreConfig) -> None:
     from tmesh.fusion.samples import compile_bridge_check, compile_cycle_count, compile_trail_reader
 
-    log.info("loading the compiled fusion; a machine's first start compiles it")
+    log.info("loading the compiled fusion of frames and maps; a machine's first use compiles it")
     if has_poses := is_present("tmesh.poses"):
         _check_kernels("map")
     _check_frame_kernels()
-    for name in ("direction", "attitude", "frames", "transaction"):
+    for name in ("direction", "attitude", "frames"):
         _check_sample(name, config)
-    _check_batch_kernels()
     compile_cycle_count()
     if has_poses:
         for name in ("map", "anchored map"):

@@ -1,6 +1,7 @@
 """Lazy compilation by Numba, with a cache on disk. Importing a compiled function writes nothing."""
 
 import contextlib
+import copy
 import functools
 import threading
 import time
@@ -26,6 +27,9 @@ _patience = 1.0
 
 #: It gets so many more if the cache has no kernels, since compiling takes far longer.
 _cold_patience = 4.0
+
+#: Whether a `compiled_reader` that is not loaded yet must spare its caller the wait.
+_defers_readers = False
 
 _lock = threading.RLock()
 
@@ -70,6 +74,43 @@ def compiled_when_hot(function: Callable[P, R]) -> Callable[P, R]:
         spent = time.thread_time() - start
         _spend_patience(spent)
         return cast(R, result.item() if isinstance(result, np.generic) else result)
+
+    return call
+
+
+def defer_readers() -> None:
+    """Let no `compiled_reader` wait for Numba from now on, as an event loop needs."""
+    global _defers_readers
+    _defers_readers = True
+
+
+def compiled_reader(function: Callable[P, R]) -> Callable[P, R]:
+    """Decorate a kernel like `compiled`, if a node's event loop reads messages with it.
+
+    After `defer_readers`, the first call loads the machine code in another thread, and `function`
+    runs as plain Python meanwhile. It must give equal results both ways, for any message.
+    """
+    kernel = compiled(function)
+    is_loaded = False
+    is_loading = False
+
+    def run_kernel(*arguments: P.args, **named: P.kwargs) -> R:
+        nonlocal is_loaded
+        result = kernel(*arguments, **named)
+        is_loaded = True
+        return result
+
+    @functools.wraps(function)
+    def call(*arguments: P.args, **named: P.kwargs) -> R:
+        nonlocal is_loading
+        if is_loaded or not _defers_readers:
+            return run_kernel(*arguments, **named)
+        if not is_loading:
+            is_loading = True
+            copies = copy.deepcopy(arguments)  # a kernel writes into its arrays
+            threading.Thread(target=run_kernel, args=copies, kwargs=copy.deepcopy(named)).start()
+        with np.errstate(all="ignore"):
+            return function(*arguments, **named)
 
     return call
 

@@ -107,14 +107,16 @@ def test_the_known_digests_are_those_of_the_golden_models_without_numba():
     ("f", "arithmetic"), [*((12, n) for n in range(1, 5)), *((16, n) for n in ARITHMETICS)]
 )
 def test_right_kernels_pass_in_each_arithmetic_and_format(f, arithmetic):
-    warm_up._compile.__wrapped__(CoreConfig(f=f, arithmetic=arithmetic))
+    config = CoreConfig(f=f, arithmetic=arithmetic)
+    warm_up._compile_transactions.__wrapped__(config)
+    warm_up._compile_samples.__wrapped__(config)
 
 
 @pytest.fixture
 def plant(monkeypatch):
     """Return a function that spoils a kernel's result, in a process that has checked nothing."""
     monkeypatch.setattr(loading, "functions", {})
-    for name in ("_compile", "_compile_trails"):
+    for name in ("_compile_transactions", "_compile_samples", "_compile_trails"):
         monkeypatch.setattr(warm_up, name, functools.cache(getattr(warm_up, name).__wrapped__))
 
     def plant(name, spoil):
@@ -161,6 +163,30 @@ async def test_a_node_with_a_wrong_kernel_does_not_start(tmp_path, plant, kernel
     (folder,) = make_swarm(tmp_path, 1)
     plant(f"tmesh.{kernel}", spoil)
     with pytest.raises(ToolError, match=f"wrong bits for {subject}: delete .*run.lock$"):
+        await tmesh.Node(folder).__aenter__()
+
+
+def test_a_node_of_version_2_finds_a_wrong_kernel_of_frames_before_it_signs_any(tmp_path, plant):
+    plant("tmesh.core.tensor.tuned.sweeps.run_sweeps", flip_last_bits)
+    (folder,) = make_swarm(tmp_path, 1, ledger=2)
+
+    async def work():
+        async with tmesh.Node(folder) as node:
+            with pytest.raises(LinkError, match="stopped"):
+                await node.decide("frames", tmesh.Frames({}))
+            with pytest.raises(ToolError, match="wrong bits for the sample 'frames'"):
+                await node.wait()
+
+    run_patiently(work())
+    with Journal(Home(folder).journal) as journal:
+        assert not journal.records
+
+
+@simulated
+async def test_a_node_of_version_2_with_a_wrong_kernel_of_blocks_does_not_start(tmp_path, plant):
+    (folder,) = make_swarm(tmp_path, 1, ledger=2)
+    plant("tmesh.core.tensor.tuned.hyperedges.run_hyperedges", blur_long_call)
+    with pytest.raises(ToolError, match="wrong bits for a batch of transactions"):
         await tmesh.Node(folder).__aenter__()
 
 

@@ -21,13 +21,15 @@ from tmesh.consensus.streams import (
     StreamEffect,
     StreamName,
 )
-from tmesh.fusion import KINDS, Value
+from tmesh.fusion import Value
 from tmesh.fusion.kinds import Evidence, is_repeatable
+from tmesh.fusion.reports import name_kind
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TICKS, TickBounds
+from tmesh.node.warm_up import LazyKernels
 from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
@@ -44,7 +46,7 @@ class StreamHost:
     Parameters
     ----------
     collapser
-        Computes the ticks' values. A stream of trails signs nothing while its kernels compile.
+        Computes the ticks' values. A stream signs nothing while its kernels compile.
     run
         Calls a function unless the node has stopped, and stops the node if the function raises.
     send
@@ -68,7 +70,7 @@ class StreamHost:
         genesis, self.generation = home.swarm.genesis, home.swarm.generation
         self._run, self._send, self._check = run, send, check
         self._count_tick = count_tick
-        self._collapser, self._kernels = collapser, collapser.kernels
+        self._collapser = collapser
         self._lane = CollapseQueue(
             self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE
         )
@@ -103,8 +105,8 @@ class StreamHost:
             raise InvalidInput("evidence: a stream would commit a transaction in each tick")
         self._check(evidence)
         self.agent.update(stream, evidence, time, max_age, self._loop.time())
-        if not self._kernels.is_ready and KINDS["trail"].accepts(evidence):
-            self._await_kernels(stream.id)
+        if kernels := self._collapser.find_missing(name_kind(evidence)):
+            self._await_kernels(kernels, stream.id)
 
     def receive(self, message: bytes, source: int) -> None:
         """Handle a message from the agent `source`."""
@@ -151,19 +153,19 @@ class StreamHost:
                     text = "stream %r: agent %d runs it at %g Hz, but this node at %g Hz"
                     log.warning(text, stream.text, member, 1 / theirs.period, 1 / stream.period)
         for job in jobs:  # last, since a light one causes further effects at once
-            if self._collapser.awaits_kernels(job.reports):
-                self._await_kernels(_find_stream_id(job))
+            if kernels := self._collapser.find_awaited(job):
+                self._await_kernels(kernels, _find_stream_id(job))
             self._collapser.submit(self._lane, _find_stream_id(job), job)
         self._set_alarm()
 
     def _take_value(self, token: bytes, value: Value) -> None:
         self._act(self.agent.computed(token, value, self._loop.time()))
 
-    def _await_kernels(self, stream_id: bytes) -> None:
-        """Pause a stream until the node can fuse trails."""
+    def _await_kernels(self, kernels: LazyKernels, stream_id: bytes) -> None:
+        """Pause a stream until the node has loaded these kernels."""
         if stream_id not in self.agent.paused:
             self.agent.paused.add(stream_id)
-            self._kernels.call_when_ready(
+            kernels.call_when_ready(
                 lambda: self._act(self.agent.resume(stream_id, self._loop.time()))
             )
 

@@ -69,7 +69,7 @@ async def test_only_a_stream_of_trails_pauses_while_the_node_compiles(
     monkeypatch.setattr(collapser, "_fuse", lambda *_: EAST)
     async with running(make_swarm(tmp_path, 2)) as nodes:
         loop, compiled = asyncio.get_running_loop(), asyncio.Future()
-        kernels = [node._host._collapser.kernels for node in nodes]
+        kernels = [node._host._collapser.kernels["trail"] for node in nodes]
         kernels[1].is_ready = True
         kernels[0].start = lambda: None
         trails = [node.stream("where", 10, max_age=60) for node in nodes]

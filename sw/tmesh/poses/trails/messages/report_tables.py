@@ -10,7 +10,7 @@ from tmesh.fusion.encoding import Reader
 from tmesh.poses.trails.messages import report as limits
 from tmesh.poses.trails.messages.report import NO_RANGE, TrailReport
 from tmesh.poses.trails.messages.series import read_differences
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_reader, inlined
 from tmesh.support.errors import InvalidInput
 
 #: The bounded numbers, in the order of their checks, with their least and greatest values.
@@ -126,7 +126,7 @@ def _read_bits(reader: Reader, count: int) -> tuple[bytes, int]:
     return mask, bits
 
 
-@compiled
+@compiled_reader
 def _fill_tables(
     differences: IntArray,
     used: int,

@@ -12,7 +12,7 @@ import numpy as np
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader, encode_varint
 from tmesh.poses.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_reader
 from tmesh.support.errors import InvalidInput
 
 #: Seven bytes hold the difference of any two times.
@@ -59,7 +59,7 @@ def read_differences(reader: Reader, count: int) -> IntArray:
     return numbers  # a report's 512 differences of 49 bits cannot overflow
 
 
-@compiled
+@compiled_reader
 def _decode_numbers(encoded: bytes, numbers: IntArray) -> int:
     """Fill `numbers` as far as they reach. Return how many are encoded, or −1 for a bad one."""
     count = folded = shift = 0
