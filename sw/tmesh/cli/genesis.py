@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tmesh.cli.options import note_older_design
+from tmesh.cli.options import Ledger, LedgerVersion, note_older_design, note_older_ledger
 from tmesh.cli.outputs import check_files
 from tmesh.support.text import escape_controls
 
@@ -54,8 +54,8 @@ def genesis(
         int | None,
         typer.Option(
             help="Version of the arithmetic. Give 5, which the tensor engines have, and which "
-            "finds frames fastest. Default: 5 with --ledger, that of --replaces, 4 with --links, "
-            "or else the older 1. The board ecpix5 has 2. Maps and trails always use 3."
+            "finds frames fastest. Default: 5 with a new ledger, that of --replaces, 4 with "
+            "--links, or else the older 1. The board ecpix5 has 2. Maps and trails always use 3."
         ),
     ] = None,
     links: Annotated[
@@ -72,10 +72,8 @@ def genesis(
             "With --replaces, the number of teams stays."
         ),
     ] = None,
-    ledger: Annotated[
-        bool,
-        typer.Option("--ledger", help="Keep a ledger of transfers, with arithmetic 5 by default."),
-    ] = False,
+    ledger: Ledger = False,
+    ledger_version: LedgerVersion = None,
 ) -> None:
     """Make the swarm file from the members' cards, or propose a change of members."""
     from tmesh.node.drafting import draft_swarm
@@ -96,7 +94,16 @@ def genesis(
         expected = ExpectedLinks(links, dict(zip(cards or (), newcomers, strict=True)), cell_size)
         without = [expected.find_address(name) for name in without or ()]
     swarm = draft_swarm(
-        present, newcomers, without or (), faults, rules, protocol, arithmetic, expected, ledger
+        present,
+        newcomers,
+        without or (),
+        faults,
+        rules,
+        protocol,
+        arithmetic,
+        expected,
+        ledger,
+        ledger_version,
     )
     if swarm.proposed and output.name == SWARM and output.with_name(SECRET).exists():
         raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
@@ -104,7 +111,7 @@ def genesis(
         {"--output": output}, [*(cards or ()), rules, replaces, links], node_files=(SWARM, NEXT)
     )
     swarm.save(output)
-    if swarm.sections and swarm.sections.arithmetic < 4 and not ledger:
+    if swarm.sections and swarm.sections.arithmetic < 4 and not (ledger or ledger_version):
         best = 5 if swarm.sections.f == 16 else 4
         words = [*(cards or ()), *(word for each in without or () for word in ("--without", each))]
         options = {
@@ -122,11 +129,7 @@ def genesis(
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     )
-    if swarm.sections and swarm.sections.ledger and present and not present.genesis.has_ledger:
-        old, new = present.protocol.arithmetic, swarm.sections.arithmetic
-        change = f", and changes the arithmetic from {old} to {new}; --arithmetic {old} keeps it"
-        note = f"note: this turns the ledger on for good{change if old != new else ''}"
-        print(note, file=sys.stderr)
+    _report_ledger(present, swarm)
     if swarm.sections is None:
         print(
             "note: this swarm runs rounds, which only chooses labels. For the present protocol, "
@@ -149,6 +152,25 @@ def genesis(
             f"before others have evidence; witnesses = {liars + 1} in --rules prevents that",
             file=sys.stderr,
         )
+
+
+def _report_ledger(present: "Swarm | None", swarm: "Swarm") -> None:
+    """Tell of a new ledger, or of a new version of its rules."""
+    version = swarm.genesis.ledger_version
+    present_version = present.genesis.ledger_version if present else 0
+    if version == present_version:
+        return
+    if present and not present_version:
+        old, new = present.protocol.arithmetic, swarm.protocol.arithmetic
+        change = f", and changes the arithmetic from {old} to {new}; --arithmetic {old} keeps it"
+        note = f"note: this turns the ledger on for good{change if old != new else ''}"
+        print(note, file=sys.stderr)
+    elif present:
+        print(f"note: this raises the ledger to version {version} for good", file=sys.stderr)
+    if version == 1:
+        note_older_ledger()
+    elif present:
+        print("note: upgrade all nodes to release 0.13.0 before they approve it", file=sys.stderr)
 
 
 def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:

@@ -14,6 +14,7 @@ from tmesh.support.text import escape_controls, format_json
 
 if TYPE_CHECKING:
     from tmesh.fusion.kinds import Evidence
+    from tmesh.node.members import Swarm
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
 Resource = Annotated[
@@ -297,7 +298,7 @@ def amend(
     ],
     timeout: Timeout = None,
 ) -> None:
-    """Approve a proposed change of the swarm's members, and wait until a quorum has approved it."""
+    """Approve a proposed change of members or rules, and wait until a quorum has approved it."""
     from tmesh.node.client import Client
     from tmesh.node.ledger.calls import warn_of_lost_coins
     from tmesh.node.members import Swarm
@@ -324,7 +325,17 @@ def amend(
     except TimeoutError:
         print(f"tmesh: no change yet: it needs {quorum} approvals; this one stays", file=sys.stderr)
         raise typer.Exit(TIMED_OUT) from None
-    print("the members have changed")
+    print(_describe_amendment(proposal))
+
+
+def _describe_amendment(swarm: "Swarm") -> str:
+    """Say what has changed, once the members have certified the last genesis of `swarm`."""
+    members = "the members have changed"
+    version = swarm.genesis.ledger_version
+    if version < 2 or swarm.geneses[-2].ledger_version == version:  # scripts may await this line
+        return members
+    ledger = f"the ledger now has version {version}"
+    return ledger if swarm.earlier[-1].members == swarm.members else f"{members}, and {ledger}"
 
 
 @node.command()

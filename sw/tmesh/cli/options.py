@@ -31,6 +31,17 @@ JsonPath = Annotated[
 AsJson = Annotated[bool, typer.Option("--json", help="Print each result as a line of JSON.")]
 Seed = Annotated[int, typer.Option(min=0, help="Seed of all random numbers.")]
 Seeds = Annotated[int, typer.Option(min=1, help="Number of runs, each with another seed.")]
+Ledger = Annotated[
+    bool,
+    typer.Option("--ledger", help="As --ledger-version 1, but a ledger of version 2 stays so."),
+]
+LedgerVersion = Annotated[
+    int | None,
+    typer.Option(
+        help="Keep a ledger of transfers, with this version of its rules. Give 2, which is faster "
+        "than 1. A new ledger has arithmetic 5 by default."
+    ),
+]
 
 
 @contextlib.contextmanager
@@ -67,6 +78,11 @@ def note_older_design(older: str, present: str, *arguments: object, **options: o
             arguments += f"--{name}", value
     command = shlex.join(["tmesh", *map(str, arguments)])
     notes.out(escape_controls(f"tmesh: {older}. For {present}, run: {command}"))
+
+
+def note_older_ledger() -> None:
+    """Say on standard error that a new ledger has version 1."""
+    notes.out("tmesh: this ledger has version 1. For the faster version 2, give --ledger-version 2")
 
 
 def note_older_engine(config: "CoreConfig", device: str, remedy: str) -> bool:

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import console, note_older_design
+from tmesh.cli.options import Ledger, LedgerVersion, console, note_older_design, note_older_ledger
 from tmesh.support.text import escape_controls
 
 
@@ -25,10 +25,8 @@ def testnet(
             "of the swarm in --folder, or else the older 1."
         ),
     ] = None,
-    ledger: Annotated[
-        bool,
-        typer.Option("--ledger", help="Keep a ledger of transfers, with arithmetic 5 by default."),
-    ] = False,
+    ledger: Ledger = False,
+    ledger_version: LedgerVersion = None,
 ) -> None:
     """Run a swarm on this machine until Ctrl-C, one process for each node."""
     import contextlib
@@ -36,6 +34,7 @@ def testnet(
     import signal
     import tempfile
 
+    from tmesh.node.home import SECRET, Home
     from tmesh.node.service import list_stop_signals
     from tmesh.node.testnet import find_members, folders, read_arithmetic, running, watch
     from tmesh.support.errors import InvalidInput
@@ -44,12 +43,18 @@ def testnet(
         signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt), tempfile.TemporaryDirectory() as new:
         place = folder or Path(new)
-        members = find_members(folders(place, nodes, port, arithmetic=arithmetic, ledger=ledger))
+        is_new = not any(place.glob(f"*/{SECRET}"))
+        homes = folders(
+            place, nodes, port, arithmetic=arithmetic, ledger=ledger, ledger_version=ledger_version
+        )
+        if is_new and Home(homes[0]).swarm.genesis.ledger_version == 1:
+            note_older_ledger()
+        members = find_members(homes)
         if not members:
             raise InvalidInput(f"{place}: all its nodes have left their swarm")
         if (version := read_arithmetic(next(iter(members)))) < 4:
             older = f"this swarm has the older arithmetic {version}"
-            options = {"port": port, "arithmetic": 5}
+            options = {"port": port, "ledger-version": ledger_version, "arithmetic": 5}
             note_older_design(
                 older, "a new swarm with the tensor engine's", "testnet", nodes, **options
             )
@@ -57,7 +62,7 @@ def testnet(
             console.print(f"{len(members)} nodes hear each other. In another terminal:")
             evidence = "east=0.7 west=0.3 --certificate pad3.cert"
             first = escape_controls(shlex.quote(str(next(iter(members)))))
-            if ledger:
+            if ledger or ledger_version:
                 console.print(f"  tmesh ledger issue {first} 100 credit")
                 console.print(f"  tmesh ledger pay {first} 30 credit --to {len(members) - 1}")
             else:

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS
@@ -18,8 +18,11 @@ if TYPE_CHECKING:
 
 _ROUNDS_ONLY = ROUNDS_TABLE.keys() - SectionRules.model_fields.keys()
 
-#: The arithmetic that comes with the option `--ledger`. The tensor engines have it.
+#: The arithmetic that comes with a new ledger. The tensor engines have it.
 LEDGER_ARITHMETIC = 5
+
+#: The value of the rule `ledger` for each version.
+_LEDGER_RULES: dict[int, Literal[True, 2]] = {1: True, 2: 2}
 
 
 def draft_swarm(
@@ -32,6 +35,7 @@ def draft_swarm(
     arithmetic: int | None = None,
     links: "ExpectedLinks | None" = None,
     ledger: bool = False,
+    ledger_version: int | None = None,
 ) -> Swarm:
     """Build the contents of a swarm file, which lists a swarm's members and rules.
 
@@ -39,7 +43,8 @@ def draft_swarm(
     `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
     to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
     arithmetic. With `links`, the swarm gets teams that cover them. `ledger` turns on that rule,
-    and with it arithmetic 5.
+    and with it arithmetic 5. A `ledger_version` does so too, but changes only the version of a
+    ledger that exists.
 
     If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
     `rules_file` sets a rule that exists only in *rounds*.
@@ -56,10 +61,10 @@ def draft_swarm(
         runs_rounds = checks.choice("protocol", protocol, ("sections", "rounds")) == "rounds"
     if runs_rounds and present and present.sections:
         present.sections.check_successor(None)
-    if ledger:
-        if runs_rounds:
-            raise InvalidInput("--ledger needs the protocol sections")
-        changes = {"arithmetic": LEDGER_ARITHMETIC} | changes | {"ledger": True}
+    if runs_rounds and (ledger or ledger_version is not None):
+        option = "--ledger" if ledger else "--ledger-version"
+        raise InvalidInput(f"{option} needs the protocol sections")
+    changes = _add_ledger_rules(present, changes, ledger, ledger_version)
     if arithmetic is not None:
         if runs_rounds:
             raise InvalidInput("arithmetic: only the protocol sections has this rule")
@@ -80,6 +85,25 @@ def draft_swarm(
     return (
         present.successor(members, faults, rules) if present else Swarm.of(members, faults, rules)
     )
+
+
+def spell_ledger_rule(version: int) -> Literal[True, 2]:
+    """Return the rule `ledger` that selects a version. Raises `InvalidInput` for an unknown one."""
+    return _LEDGER_RULES[checks.choice("the ledger's version", version, list(_LEDGER_RULES))]
+
+
+def _add_ledger_rules(
+    present: Swarm | None, changes: dict[str, Any], ledger: bool, version: int | None
+) -> dict[str, Any]:
+    """Return the `changes` of the rules, together with those that the ledger's options imply."""
+    present_version = present.genesis.ledger_version if present else 0
+    if ledger or (version is not None and not present_version):
+        changes = {"arithmetic": LEDGER_ARITHMETIC} | changes
+    if version is not None:
+        return changes | {"ledger": spell_ledger_rule(version)}
+    if (changes.get("ledger") or ledger) is True:  # that asks for no particular version
+        return changes | {"ledger": spell_ledger_rule(present_version or 1)}
+    return changes
 
 
 def _list_members(

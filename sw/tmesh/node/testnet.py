@@ -14,7 +14,7 @@ from pathlib import Path
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS
 from tmesh.node.client import Client
-from tmesh.node.drafting import LEDGER_ARITHMETIC
+from tmesh.node.drafting import LEDGER_ARITHMETIC, spell_ledger_rule
 from tmesh.node.home import CARD, SECRET, SWARM, Home
 from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.service import LIFELINE
@@ -58,15 +58,18 @@ def folders(
     rules: "ProtocolRules | None" = None,
     arithmetic: int | None = None,
     ledger: bool = False,
+    ledger_version: int | None = None,
 ) -> list[Path]:
     """Return the folders of a testnet's nodes inside `folder`, creating them if it has none.
 
     In a new swarm, agent i listens at `host(i)` on `port` + i, and `rules` replace the default
     rules. Without them, `arithmetic` sets the version of the core's arithmetic, and `ledger` turns
-    on that rule. Raises `InvalidInput` for too many nodes, or if `folder` already holds a testnet
-    of another size or `arithmetic`, or one without the wanted ledger.
+    on that rule. A `ledger_version` does so too, and selects the version in place of 1. Raises
+    `InvalidInput` for too many nodes, or if `folder` already holds a testnet of another size or
+    `arithmetic`, or one without the wanted ledger.
     """
-    if ledger and rules is not None:
+    ledger_rule = ledger if ledger_version is None else spell_ledger_rule(ledger_version)
+    if ledger_rule and rules is not None:
         raise InvalidInput("ledger: state it in the rules")
     if arithmetic is not None:
         checks.choice("arithmetic", arithmetic, ARITHMETICS)
@@ -79,8 +82,8 @@ def folders(
             raise InvalidInput(
                 f"{folder}: its swarm lacks arithmetic {arithmetic}; use a new folder"
             )
-        if ledger and not any(Home(path).swarm.genesis.has_ledger for path in existing):
-            raise InvalidInput(f"{folder}: {NO_LEDGER}")
+        if ledger_rule:
+            _check_ledger(folder, existing, ledger_version)
         return sorted(existing, key=lambda path: len(path.name))
     if existing:
         raise InvalidInput(f"{folder}: it has {len(existing)} nodes, not {nodes}")
@@ -96,14 +99,27 @@ def folders(
             home.add_vote_key()
     cards = [Member.load(home.folder / CARD) for home in homes]
     beat = BEAT * max(1.0, nodes / FEW) ** 2
-    arithmetic = arithmetic or (LEDGER_ARITHMETIC if ledger else 1)
+    arithmetic = arithmetic or (LEDGER_ARITHMETIC if ledger_rule else 1)
     rules = rules or SectionRules(
-        beat=beat, delta=5 * beat, hashed_proposals=True, arithmetic=arithmetic, ledger=ledger
+        beat=beat, delta=5 * beat, hashed_proposals=True, arithmetic=arithmetic, ledger=ledger_rule
     )
     swarm = Swarm.in_order(cards, rules=rules)
     for home in homes:
         swarm.save(home.folder / SWARM)
     return [home.folder for home in homes]
+
+
+def _check_ledger(folder: Path, nodes: Sequence[Path], version: int | None) -> None:
+    """Raise `InvalidInput` unless a testnet has a ledger, of the `version` if one is given."""
+    # A node that has left, or that missed an amendment, holds an earlier version.
+    present = max(Home(path).swarm.genesis.ledger_version for path in nodes)
+    if not present:
+        raise InvalidInput(f"{folder}: {NO_LEDGER}")
+    if version is not None and version != present:
+        advice = "use a new folder"
+        if version > present:
+            advice += f", or amend it by `tmesh genesis --replaces FILE --ledger-version {version}`"
+        raise InvalidInput(f"{folder}: its ledger has version {present}, not {version}; {advice}")
 
 
 def read_arithmetic(folder: Path) -> int:

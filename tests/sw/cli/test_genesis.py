@@ -220,3 +220,53 @@ def test_a_leavers_card_only_supplies_its_name():
     write_chain("1,2\n2,3")
     options = f"{FOUR} {REPLACE} --links links.csv --without 4"
     assert len(run_genesis(options, output="next.json")["members"]) == 3
+
+
+def read_notes(arguments):
+    """Run the command, and return its standard error."""
+    output = "next.json" if REPLACE in arguments else "swarm.json"
+    command = f"genesis {arguments} --output {output}"
+    return CliRunner().invoke(app, command, catch_exceptions=False).stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "rule"),
+    [("--ledger", True), ("--ledger-version 1", True), ("--ledger-version 2", 2)],
+)
+def test_a_new_ledger_has_arithmetic_5_and_only_version_1_gets_a_notice(options, rule):
+    plain = run_genesis(FOUR)["sections"]
+    for members in (REPLACE, FOUR):
+        rules = run_genesis(f"{members} {options}")["sections"]
+        assert rules == plain | {"ledger": rule, "arithmetic": 5}
+        assert rules["ledger"] is rule
+    assert ("give --ledger-version 2" in read_notes(f"{FOUR} {options}")) == (rule is True)
+
+
+def test_an_upgrade_of_the_ledger_changes_nothing_else():
+    present = run_genesis(f"{FOUR} --ledger --arithmetic 2 --faults 0")
+    proposal = run_genesis(f"{REPLACE} --ledger-version 2")
+    del proposal["earlier"], present["earlier"]
+    assert proposal == present | {"sections": present["sections"] | {"ledger": 2}}
+    assert "raises the ledger to version 2" in read_notes(f"{REPLACE} --ledger-version 2")
+    assert "version" not in read_notes(REPLACE)
+
+
+def test_a_swarm_keeps_version_2_of_its_ledger():
+    run_genesis(f"{FOUR} --ledger-version 2")
+    for options, rules in ("", ""), ("--ledger", ""), ("", "ledger = true"):
+        assert run_genesis(f"{REPLACE} {options}", rules)["sections"]["ledger"] == 2
+    assert run_genesis(f"{FOUR} --ledger", "ledger = 2")["sections"]["ledger"] == 2
+    with pytest.raises(InvalidInput, match="cannot go back from version 2"):
+        run_genesis(f"{REPLACE} --ledger-version 1")
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ("--ledger-version 0", "version must be 1 or 2, not 0"),
+        ("--ledger-version 2 --protocol rounds", "--ledger-version needs the protocol sections"),
+    ],
+)
+def test_an_impossible_ledger_is_refused(options, words):
+    with pytest.raises(InvalidInput, match=words):
+        run_genesis(f"{FOUR} {options}")

@@ -191,3 +191,21 @@ def test_only_the_option_adds_the_rule_to_a_swarm_file(shell):
     rules = Swarm.load("next.json").sections
     assert (rules.ledger, rules.arithmetic) == (True, 5)
     assert "needs the protocol" in shell("genesis --ledger --protocol rounds", *cards, status=2).err
+
+
+def test_a_testnet_keeps_the_version_of_its_ledger(tmp_path):
+    for version, other in (1, 2), (2, 1):
+        place = tmp_path / str(version)
+        folders = testnet.folders(place, 2, 7400, ledger_version=version)
+        rules = Swarm.load(folders[0] / "swarm.json").sections
+        assert (rules.ledger_version, rules.arithmetic) == (version, 5)
+        assert testnet.folders(place, 2, 7400, ledger=True) == folders
+        with pytest.raises(InvalidInput, match=f"has version {version}, not {other}; use a new"):
+            testnet.folders(place, 2, 7400, ledger_version=other)
+
+
+def test_amend_tells_of_the_new_version(shell):
+    [folder] = testnet.folders("swarm", 1, find_free_ports(1), ledger=True)
+    shell("genesis --replaces swarm/0/swarm.json --ledger-version 2 --output next.json")
+    with testnet.running([folder]):
+        assert shell("node amend swarm/0 next.json").out == "the ledger now has version 2\n"
