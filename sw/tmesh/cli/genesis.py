@@ -61,7 +61,7 @@ def genesis(
     links: Annotated[
         Path | None,
         typer.Option(
-            help="Table of the expected radio links, from which overlapping teams are built. Its "
+            help="Table of the expected radio links, from which teams are built. Its "
             "columns source and target hold HOST:PORT, or the name of a card's file or folder."
         ),
     ] = None,
@@ -70,6 +70,16 @@ def genesis(
         typer.Option(
             help="With --links, the agents of a team before it adds their neighbours: 18. "
             "With --replaces, the number of teams stays."
+        ),
+    ] = None,
+    disjoint: Annotated[
+        bool | None,
+        typer.Option(
+            "--disjoint/--overlapping",
+            help="With --links, whether teams leave out their neighbours. Disjoint teams pay "
+            "faster, but are captured more easily, and glue no frames. Default: as in --replaces, "
+            "or else overlapping.",
+            show_default=False,
         ),
     ] = None,
     ledger: Ledger = False,
@@ -85,13 +95,19 @@ def genesis(
         raise InvalidInput("without: it needs --replaces")
     if links is None and cell_size is not None:
         raise InvalidInput("--cell-size needs --links")
+    layout = [] if disjoint is None else ["--disjoint" if disjoint else "--overlapping"]
+    if links is None and layout:
+        raise InvalidInput(f"{layout[0]} needs --links")
     present = None if replaces is None else Swarm.load(replaces)
+    if disjoint is None:
+        disjoint = present is not None and present.links is not None
     newcomers = [Member.load(card) for card in cards or ()]
     expected = None
     if links is not None:
         from tmesh.node.expected_links import ExpectedLinks
 
-        expected = ExpectedLinks(links, dict(zip(cards or (), newcomers, strict=True)), cell_size)
+        named = dict(zip(cards or (), newcomers, strict=True))
+        expected = ExpectedLinks(links, named, cell_size, disjoint)
         without = [expected.find_address(name) for name in without or ()]
     swarm = draft_swarm(
         present,
@@ -125,7 +141,7 @@ def genesis(
         }
         older = f"this swarm has the older arithmetic {swarm.sections.arithmetic}"
         purpose = "better frames and the tensor engine"
-        note_older_design(older, purpose, "genesis", *words, **options, arithmetic=best)
+        note_older_design(older, purpose, "genesis", *words, *layout, **options, arithmetic=best)
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     )
@@ -146,6 +162,8 @@ def genesis(
     if expected is not None:
         _report_cover(swarm, expected)
         liars = max(team.deciders.faults for team in swarm.genesis.teams)
+    elif disjoint:
+        _report_unlinked(swarm)
     if swarm.sections.witnesses <= liars:
         print(
             f"note: with witnesses = {swarm.sections.witnesses}, liars can use up a slot "
@@ -174,7 +192,8 @@ def _report_ledger(present: "Swarm | None", swarm: "Swarm") -> None:
 
 
 def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:
-    from tmesh.consensus.teams.cover import describe_cover, list_weaknesses
+    from tmesh.consensus.teams.cover import describe_cover, list_weak_relays, list_weaknesses
+    from tmesh.consensus.teams.disjoint import list_disjoint_risks
 
     teams = swarm.genesis.teams
     for team in teams:
@@ -182,6 +201,22 @@ def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:
     fewest = min(team.deciders.faults for team in teams)
     print(f"{describe_cover(teams)}; in the smallest, {fewest} may be Byzantine")
     mesh = expected.build_mesh(swarm.members)
-    weaknesses = list_weaknesses(mesh, teams, expected.name_members(swarm.members))
+    names = expected.name_members(swarm.members)
+    if expected.disjoint:
+        weaknesses = [*list_disjoint_risks(mesh, teams), *list_weak_relays(mesh, teams, names)]
+    else:
+        weaknesses = list_weaknesses(mesh, teams, names)
     for note in [*expected.notes, *weaknesses]:
         print(escape_controls(f"note: {note}"), file=sys.stderr)
+
+
+def _report_unlinked(swarm: "Swarm") -> None:
+    """Warn if a change of members has left the listed links in pieces, as a newcomer does."""
+    import networkx as nx
+
+    mesh = nx.empty_graph(len(swarm.members))
+    mesh.add_edges_from(swarm.genesis.links or ())
+    if not nx.is_connected(mesh):
+        print(
+            "note: the listed links do not join all members; --links renews them", file=sys.stderr
+        )

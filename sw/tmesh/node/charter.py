@@ -1,6 +1,6 @@
 """The fault bound and rules of one genesis, as the swarm file stores them."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Annotated, Any, Self
 
@@ -16,6 +16,7 @@ from pydantic import (
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node.protocols import load_rounds
 from tmesh.support import older
+from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
 #: The default of the table `rules`, which every swarm file has and only *rounds* obeys.
@@ -26,6 +27,21 @@ ROUNDS_TABLE: Mapping[str, Any] = {
 }
 
 Items = tuple[tuple[str, Any], ...]
+
+#: For each agent, the agents with higher numbers that it has a link to. A list of pairs would have
+#: three times as many values, and those limit the swarm files that nodes send.
+LinkTable = Annotated[
+    tuple[Annotated[tuple[int, ...], Field(strict=False, fail_fast=True)], ...],
+    Field(strict=False, fail_fast=True),
+]
+
+
+def tabulate_links(pairs: Iterable[tuple[int, int]], agents: int) -> LinkTable:
+    """Return the table of the links among so many `agents`. The `pairs` may have any order."""
+    rows = [set[int]() for _ in range(agents)]
+    for pair in pairs:
+        rows[min(pair)].add(max(pair))
+    return tuple(tuple(sorted(row)) for row in rows)
 
 
 def build_rounds_table(sections: SectionRules) -> dict[str, Any]:
@@ -55,6 +71,17 @@ class Charter(Settings):
     """Rules of *rounds*, which a swarm without `sections` runs."""
     sections: SectionRules | None = None
     """Rules of *sections*."""
+    links: LinkTable | None = None
+    """Expected links, along which receipts travel between disjoint teams. A node still uses each
+    neighbour that it finds."""
+
+    def list_links(self, agents: int) -> list[tuple[int, int]] | None:
+        """Return the `links` as pairs, if any. Raises `InvalidInput` unless they fit the swarm."""
+        if self.links is None:
+            return None
+        if self.sections is None or len(self.links) != agents:
+            raise InvalidInput("links: they need the protocol sections, and a list for each member")
+        return [(agent, other) for agent, row in enumerate(self.links) for other in row]
 
     @cached_property
     def rules(self) -> "older.SwarmRules":
@@ -77,17 +104,18 @@ class Charter(Settings):
         return super().model_dump(**options)
 
     def __setstate__(self, state: dict[Any, Any]) -> None:
-        """Load a pickle. That of an earlier release has `rules` as a field."""
+        """Load a pickle. That of an earlier release has `rules` as a field, or no `links`."""
         fields = state["__dict__"]
+        fields.setdefault("links", None)
         if "rounds_table" not in fields:
             fields["rounds_table"] = _read_rounds_table(fields.pop("rules"))
         super().__setstate__(state)
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Omit the fields `sections` and `members` if empty, since older releases refuse them."""
+        """Omit the later fields if they are empty, since older releases refuse them."""
         fields = serialise(self)
-        for key in ("sections", "members"):
+        for key in ("sections", "links", "members"):
             if not fields.get(key):
                 fields.pop(key, None)
         return fields

@@ -42,9 +42,9 @@ def draft_swarm(
     If `present` is None, the swarm is new. Otherwise the result proposes a change to the swarm
     `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
     to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
-    arithmetic. With `links`, the swarm gets teams that cover them. `ledger` turns on that rule,
-    and with it arithmetic 5. A `ledger_version` does so too, but changes only the version of a
-    ledger that exists.
+    arithmetic. With `links`, the swarm gets teams that cover them, and it lists the links if those
+    teams are disjoint. `ledger` turns on that rule, and with it arithmetic 5. A `ledger_version`
+    does so too, but changes only the version of a ledger that exists.
 
     If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
     `rules_file` sets a rule that exists only in *rounds*.
@@ -82,9 +82,12 @@ def draft_swarm(
             rules: ProtocolRules = load_rounds().rules_type(**kept | changes)
         else:
             rules = _change_section_rules(present, seated, numbers, changes)
-    return (
+    swarm = (
         present.successor(members, faults, rules) if present else Swarm.of(members, faults, rules)
     )
+    if links is None:
+        return swarm
+    return swarm.replace_links(links.build_mesh(swarm.members).edges if links.disjoint else None)
 
 
 def spell_ledger_rule(version: int) -> Literal[True, 2]:

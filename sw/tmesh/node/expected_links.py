@@ -8,6 +8,7 @@ import networkx as nx
 
 from tmesh.consensus.genesis import Team
 from tmesh.consensus.teams.cover import CELL_SIZE, build_cover, renew_cover
+from tmesh.consensus.teams.disjoint import build_disjoint_teams, renew_disjoint_teams
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.surveys.edges import read_edges
 from tmesh.formats.tables.ids import read_ids
@@ -20,10 +21,18 @@ class ExpectedLinks:
     """The links in the file `path`.
 
     It names a member by its address, or by its file among `cards`: ``a`` stands for ``a.json`` or
-    ``a/member.json``. The attribute `notes` lists the reader's assumptions.
+    ``a/member.json``. The attribute `notes` lists the reader's assumptions. The teams overlap,
+    unless they are to be `disjoint`.
     """
 
-    def __init__(self, path: Path, cards: Mapping[Path, Member], cell_size: int | None) -> None:
+    def __init__(
+        self,
+        path: Path,
+        cards: Mapping[Path, Member],
+        cell_size: int | None,
+        disjoint: bool = False,
+    ) -> None:
+        self.disjoint = disjoint
         self._path = path
         self._edges = read_edges(path)
         self._cell_size = cell_size
@@ -38,8 +47,10 @@ class ExpectedLinks:
         """Cover the `members`, in the order of their numbers. Keep the `present` prefixes."""
         mesh = self.build_mesh(members)
         if present:
-            return renew_cover(mesh, [team.prefix for team in present], self._cell_size)
-        return build_cover(mesh, CELL_SIZE if self._cell_size is None else self._cell_size)
+            renew = renew_disjoint_teams if self.disjoint else renew_cover
+            return renew(mesh, [team.prefix for team in present], self._cell_size)
+        build = build_disjoint_teams if self.disjoint else build_cover
+        return build(mesh, CELL_SIZE if self._cell_size is None else self._cell_size)
 
     def find_address(self, name: str) -> str:
         """Return the address on the only card of that `name`, or else the `name` itself."""

@@ -1,7 +1,7 @@
 """The swarm file: a swarm's members and rules, and the chain of geneses that led to them."""
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Annotated, Any, Self, TypeAlias
@@ -15,7 +15,7 @@ from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.node.cards import Key, check_cards, read_vote_key
 from tmesh.node.cards import Member as Member
-from tmesh.node.charter import Charter, build_rounds_table
+from tmesh.node.charter import Charter, build_rounds_table, tabulate_links
 from tmesh.node.network.addresses import check_distinct, check_reachable
 from tmesh.node.protocols import NodeProtocol, find_protocol, find_signing_protocol
 from tmesh.support import older
@@ -83,12 +83,14 @@ class Swarm(Charter):
         faults: int | None = None,
         rules: "ProtocolRules | None" = None,
         earlier: Sequence[Earlier] = (),
+        links: Iterable[tuple[int, int]] | None = None,
     ) -> Self:
         """Make a swarm from the members' cards, numbered in the order given.
 
         `faults` is the number of Byzantine members to tolerate, by default the largest below a
         third. The type of `rules` selects the protocol; the default is *sections*. `earlier` lists
-        the swarm's former geneses, oldest first, if it has any.
+        the swarm's former geneses, oldest first, if it has any. `links` has the pairs of agent
+        numbers that expect to hear each other, for a swarm of disjoint teams.
 
         Raises `InvalidInput` if a card, `faults`, `rules` or `earlier` is invalid, or if a new
         address is unusable or already taken.
@@ -101,6 +103,7 @@ class Swarm(Charter):
             faults=max(0, tolerated(len(members))) if faults is None else faults,
             rules=table,
             sections=sections,
+            links=None if links is None else tabulate_links(links, len(members)),
             earlier=tuple(earlier),
         )
         swarm.check()
@@ -179,11 +182,13 @@ class Swarm(Charter):
 
         If this swarm runs the protocol *rounds*, passing `rules` of the protocol *sections*
         switches it to *sections* for good. In *sections*, a new member takes over a departing
-        member's agent number and teams.
+        member's agent number, teams and links.
         """
         keys = tuple(member.key for member in self.members)
         table: Any = dict(self.rounds_table)
-        present = Earlier(keys=keys, faults=self.faults, rules=table, sections=self.sections)
+        present = Earlier(
+            keys=keys, faults=self.faults, rules=table, sections=self.sections, links=self.links
+        )
         if self.sections is None and not isinstance(rules, SectionRules):
             return self.of(members, faults, rules or self.rules, (*self.earlier, present))
         seated, numbers = seat_members(self.members, members)
@@ -194,7 +199,14 @@ class Swarm(Charter):
                 kept = kept.model_copy(update={"beat": rules.beat, "f": rules.f})
             rules = kept
         present = present.model_copy(update={"members": self.members})
-        return self.in_order(seated, faults, rules, (*self.earlier, present))
+        links = self.list_links(len(keys))
+        if links is not None:
+            links = [(numbers[a], numbers[b]) for a, b in links if a in numbers and b in numbers]
+        return self.in_order(seated, faults, rules, (*self.earlier, present), links)
+
+    def replace_links(self, links: Iterable[tuple[int, int]] | None) -> Self:
+        """Return this new or proposed swarm with other `links`, as `in_order` takes them."""
+        return self.in_order(self.members, self.faults, self.sections, self.earlier, links)
 
     def certified(self, certificate: Certificate) -> Self:
         """Return a copy of this proposed swarm that includes `certificate`.
@@ -258,6 +270,7 @@ class Swarm(Charter):
             genesis = Genesis(
                 public,
                 faults,
+                charter.list_links(len(keys)),
                 previous=previous,
                 sections=sections,
                 vote_keys=votes,

@@ -7,7 +7,7 @@ import pytest
 from typer.testing import CliRunner
 
 from tmesh.cli import app
-from tmesh.node.members import Member
+from tmesh.node.members import Member, Swarm
 from tmesh.support.errors import InvalidInput
 
 FOUR = "1.json 2.json 3.json 4.json"
@@ -270,3 +270,78 @@ def test_a_swarm_keeps_version_2_of_its_ledger():
 def test_an_impossible_ledger_is_refused(options, words):
     with pytest.raises(InvalidInput, match=words):
         run_genesis(f"{FOUR} {options}")
+
+
+EIGHT = " ".join(f"{owner}.json" for owner in range(1, 9))
+CHAIN = {(owner, owner + 1) for owner in range(1, 8)}
+
+
+def make_disjoint_chain():
+    for owner in range(6, 10):
+        write_card(f"{owner}.json", owner, f"robot{owner}:7400")
+    write_chain("\n".join(f"{first},{second}" for first, second in CHAIN))
+    return run_genesis(f"{EIGHT} --links links.csv --disjoint --cell-size 4 --ledger-version 2")
+
+
+def read_links(path, generation=-1):
+    """Return the links of a swarm file's genesis, by the numbers in the robots' names."""
+    swarm = Swarm.load(path)
+    members = [*swarm.earlier, swarm][generation].members
+    robots = [int(member.address[len("robot")]) for member in members]
+    return {tuple(sorted((robots[a], robots[b]))) for a, b in swarm.geneses[generation].links}
+
+
+def test_only_a_swarm_of_disjoint_teams_lists_its_links():
+    assert list_teams(make_disjoint_chain()) == {"1234", "5678"}
+    assert read_links("swarm.json") == CHAIN
+    assert "links" not in run_genesis(f"{EIGHT} {REPLACE} --links links.csv --overlapping")
+    assert "links" not in run_genesis(f"{EIGHT} --links links.csv --cell-size 4")
+    assert list_teams(run_genesis(f"{EIGHT} {REPLACE} --links links.csv --disjoint")) == {
+        "1234",
+        "5678",
+    }
+
+
+def test_the_notes_on_disjoint_teams_give_the_risk_of_capture():
+    make_disjoint_chain()
+    notes = read_notes(f"{EIGHT} --links links.csv --disjoint --cell-size 4")
+    assert "with a probability of 5.2 %" in notes  # 1 − 0.9⁴ − 4 · 0.1 · 0.9³
+    assert "not glued" in notes
+    assert "thin overlap" not in notes
+
+
+@pytest.mark.parametrize(
+    ("change", "links", "is_joined"),
+    [
+        ("", CHAIN, True),
+        ("9.json", CHAIN, False),
+        ("9.json --without robot8:7400", CHAIN - {(7, 8)} | {(7, 9)}, True),
+        ("--without robot1:7400", CHAIN - {(1, 2)}, True),
+        ("--without robot5:7400", CHAIN - {(4, 5), (5, 6)}, False),
+    ],
+)
+def test_the_links_follow_the_members_through_a_change(change, links, is_joined):
+    make_disjoint_chain()
+    assert ("do not join all members" not in read_notes(f"{REPLACE} {change}")) == is_joined
+    assert read_links("next.json") == links
+    assert read_links("next.json", generation=0) == CHAIN
+
+
+def test_a_new_table_keeps_the_teams_disjoint():
+    make_disjoint_chain()
+    write_chain("1,3\n3,5\n5,7\n7,2\n2,4\n4,6\n6,8")
+    assert list_teams(run_genesis(f"{EIGHT} {REPLACE} --links links.csv")) == {"1357", "2468"}
+    assert (2, 7) in read_links("next.json")
+
+
+def test_disjoint_teams_need_a_table_of_links():
+    with pytest.raises(InvalidInput, match="--disjoint needs --links"):
+        run_genesis(f"{FOUR} --disjoint")
+
+
+@pytest.mark.parametrize(
+    "links", [[], [[1], [], []], [[4], [], [], []], [[], [0], [], []], [[2, 1], [], [], []], [1]]
+)
+def test_a_swarm_file_with_impossible_links_is_refused(links):
+    with pytest.raises(InvalidInput, match="link"):
+        Swarm.parse(json.dumps(run_genesis(FOUR) | {"links": links}))

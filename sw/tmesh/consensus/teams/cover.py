@@ -43,7 +43,7 @@ def build_cover(mesh: "nx.Graph[int]", cell_size: int = CELL_SIZE) -> tuple[Team
     for team in _add_borders(mesh, _list_cells(mesh, cell_size)):
         if not any(team <= other for other in teams):
             teams = [other for other in teams if not other < team] + [team]
-    return _name_teams(teams, [f"team{number}/" for number in range(len(teams))])
+    return name_teams(teams, [f"team{number}/" for number in range(len(teams))])
 
 
 def renew_cover(
@@ -59,11 +59,11 @@ def renew_cover(
     sizes = [CELL_SIZE, fitting_size] if cell_size is None else [cell_size]
     for size in sizes:
         if len(cover := build_cover(mesh, size)) == count:
-            return _name_teams([set(team.agents) for team in cover], prefixes)
+            return name_teams([set(team.agents) for team in cover], prefixes)
     for size in sizes[-1], *range(MAX_CELL_SIZE, CELL_SIZE, -1):
         cells = fit_cells(mesh, _list_cells(mesh, size), count, MAX_TEAM)
         if len(cells) == count:
-            return _name_teams(list(_add_borders(mesh, cells)), prefixes)
+            return name_teams(list(_add_borders(mesh, cells)), prefixes)
     raise InvalidInput(
         f"teams: the swarm keeps its {count:,} for good, but these links give "
         f"{len(cells):,} connected teams of up to {MAX_TEAM}; make a new swarm file"
@@ -99,7 +99,8 @@ def _add_borders(mesh: "nx.Graph[int]", cells: Sequence[set[int]]) -> Iterator[s
         yield team
 
 
-def _name_teams(teams: Sequence[set[int]], prefixes: Sequence[str]) -> tuple[Team, ...]:
+def name_teams(teams: Sequence[set[int]], prefixes: Sequence[str]) -> tuple[Team, ...]:
+    """Give each set of agents its prefix."""
     return tuple(
         Team(prefix=prefix, agents=tuple(sorted(team)))
         for prefix, team in zip(prefixes, teams, strict=True)
@@ -120,12 +121,30 @@ def list_weaknesses(
 
     The notes call the agents by their `names`, or else by their numbers.
     """
-    notes = list(_describe_overlaps(mesh, teams))
+    notes = [*_describe_overlaps(mesh, teams), *list_weak_relays(mesh, teams, names)]
+    crowded = {
+        agent
+        for team in teams
+        for agent, degree in mesh.subgraph(team.agents).degree
+        if degree > MAX_NEIGHBOURS
+    }
+    if crowded:
+        others = f" and {len(crowded) - 1:,} more" * (len(crowded) > 1)
+        notes.append(
+            f"over {MAX_NEIGHBOURS} links in one team are too many for a report: "
+            f"{_name_agents([min(crowded)], names)}{others} must leave some out"
+        )
+    return notes
+
+
+def list_weak_relays(
+    mesh: "nx.Graph[int]", teams: Sequence[Team], names: Sequence[str] = ()
+) -> list[str]:
+    """Describe the teams that one member's loss disconnects."""
+    notes = []
     frayed = 0
-    crowded = set[int]()
     for team in teams:
         links = nx.Graph(mesh.subgraph(team.agents))
-        crowded |= {agent for agent in links if len(links[agent]) > MAX_NEIGHBOURS}
         remaining = {
             agent: max(map(len, list_components(links, set(team.agents) - {agent})))
             for agent in sorted(nx.articulation_points(links))
@@ -139,12 +158,6 @@ def list_weaknesses(
         notes.append(
             f"in {frayed:,} of {len(teams):,} teams, a few members depend on a single relay; "
             "without it, the others can still certify"
-        )
-    if crowded:
-        others = f" and {len(crowded) - 1:,} more" * (len(crowded) > 1)
-        notes.append(
-            f"over {MAX_NEIGHBOURS} links in one team are too many for a report: "
-            f"{_name_agents([min(crowded)], names)}{others} must leave some out"
         )
     return notes
 
