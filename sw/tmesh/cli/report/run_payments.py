@@ -127,8 +127,10 @@ def _list_rows(result: PaymentResult) -> list[Row]:
         ("transfers", f"{len(history.sound):,}", classes),
         ("merged digest", history.digest.hex()[:16], "(its first digits)"),
     ]
-    if (latency := result.measure_payments()["latency"]) is not None:
-        rows.append(("a payment takes", f"{1e3 * latency:,.0f}", "ms (median)"))
+    figures = result.measure_payments()
+    for name, key in ("a payment takes", "latency"), ("a distant payee waits", "distant_latency"):
+        if figures[key] is not None:
+            rows.append((name, f"{1e3 * figures[key]:,.0f}", "ms (median)"))
     rows.append(("sent", f"{result.bytes / result.agents / 1e3:,.0f}", "kB by each drone"))
     rows.append(("operations", f"{on_device:,}", f"on {result.device}{fallback}"))
     if result.cycles:

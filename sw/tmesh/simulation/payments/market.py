@@ -8,7 +8,9 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Literal
 
+from tmesh.consensus.teams.disjoint import are_disjoint
 from tmesh.consensus.wire import Signer
+from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.roster import SwarmRoster
@@ -49,6 +51,9 @@ class TransferRequest:
     decided_at: float | None = None
     #: Why the transfer has not committed, once it has a verdict.
     cause: Cause | None = None
+    #: For a payment: whether it goes beyond the neighbouring teams, and when the coin arrived.
+    is_distant: bool = False
+    spendable_at: float | None = None
 
     @property
     def committed_at(self) -> float | None:
@@ -93,6 +98,9 @@ class SimulatedMarket:
         self._keys = self._roster.genesis.keys
         self._bank = Signer(0, rng.randbytes(32))
         self._residents = _assign_residents(self._roster, honest)
+        self._neighbouring = _find_neighbouring(self._roster, list(self._residents))
+        #: The payments whose coins have not arrived, by payee and transfer id.
+        self._underway: dict[tuple[int, bytes], TransferRequest] = {}
         self._reserved = set[bytes]()
         self._occupied_until = dict.fromkeys(self._residents, -math.inf)
         self._pads: dict[str, Coin] = {}
@@ -141,6 +149,8 @@ class SimulatedMarket:
         return min(max(self._rng.gauss(mean, self._settings.sensor_noise), 0.0), 1.0)
 
     def note_result(self, agent: int, result: TransferResult) -> None:
+        if result.cause is None:
+            self.note_receipt(agent, result.entry.id)
         if (request := self.pending.get((agent, result.entry))) is None:
             return
         self._close(request, result.cause)
@@ -149,6 +159,11 @@ class SimulatedMarket:
                 [self._pads[request.transfer.team]] = request.transfer.list_coins()
                 self._occupied_until[request.transfer.team] = self._now + LEASE_SECONDS
             self.on_commit(request, result)
+
+    def note_receipt(self, agent: int, transfer_id: bytes) -> None:
+        """Hear that an agent's wallet has got its outputs of a transfer."""
+        if request := self._underway.pop((agent, transfer_id), None):
+            request.spendable_at = self._now
 
     @property
     def _now(self) -> float:
@@ -168,9 +183,7 @@ class SimulatedMarket:
         if (owner := self._draw_owner(team)) is None:
             return
         payer, coins = owner
-        target = team
-        if self._rng.random() < self._settings.crossing:
-            target = self._rng.choice(self._list_neighbouring(team) or [team])
+        target = self._draw_target(team)
         payee = self._rng.choice([a for a in self._residents[target] if a != payer] or [payer])
         amount = self._rng.randint(1, sum(coin.output.amount for coin in coins[:2]))
         order = PaymentOrder(self._bank.public, CURRENCY, amount, self._keys[payee], team=target)
@@ -184,7 +197,9 @@ class SimulatedMarket:
         if entry is None:
             self.skipped += 1
         else:
-            self._ask("payment", payer, entry)
+            request = self._ask("payment", payer, entry)
+            request.is_distant = target not in (team, *self._neighbouring[team])
+            self._underway[payee, entry.id] = request
 
     def _lease(self, team: str) -> None:
         agent = self._rng.choice(self._residents[team])
@@ -220,20 +235,26 @@ class SimulatedMarket:
         self.skipped += 1
         return None
 
-    def _list_neighbouring(self, team: str) -> list[str]:
-        teams = self._roster.teams
-        others = (other for other in self._residents if other != team)
-        return [other for other in others if teams[other].members & teams[team].members]
+    def _draw_target(self, team: str) -> str:
+        """Return the payee's team. That is the payer's `team`, if the drawn kind does not exist."""
+        share = self._rng.random()
+        if share < self._settings.crossing:
+            return self._rng.choice(self._neighbouring[team] or [team])
+        if share < self._settings.crossing + self._settings.distant:
+            near = {team, *self._neighbouring[team]}
+            return self._rng.choice([t for t in self._residents if t not in near] or [team])
+        return team
 
     # Requests
 
-    def _ask(self, purpose: Purpose, agent: int, entry: SignedTransfer) -> None:
+    def _ask(self, purpose: Purpose, agent: int, entry: SignedTransfer) -> TransferRequest:
         transfer, is_free = Transfer.decode(entry.body), self._is_free.get(entry.id)
         request = TransferRequest(purpose, agent, entry, transfer, self._now, is_free)
         self.requests.append(request)
         self.pending[agent, entry] = request
         self._reserved.update(transfer.inputs)
         self._submit(request)
+        return request
 
     def _submit(self, request: TransferRequest) -> None:
         try:
@@ -247,6 +268,18 @@ class SimulatedMarket:
         request.cause = cause
         if cause is not None and request.purpose == "payment":
             self._reserved.difference_update(request.transfer.inputs)
+
+
+def _find_neighbouring(roster: SwarmRoster, teams: Sequence[str]) -> dict[str, list[str]]:
+    """Return for each of some `teams` those that share a member, or a link if all are disjoint."""
+    follows_links = are_disjoint(roster.genesis.teams)
+    neighbouring = {}
+    for team in teams:
+        reach = members = roster.teams[team].members
+        for agent in bits(members) if follows_links else ():
+            reach |= roster.genesis.neighbours[agent]
+        neighbouring[team] = [t for t in teams if t != team and roster.teams[t].members & reach]
+    return neighbouring
 
 
 def _assign_residents(roster: SwarmRoster, agents: Sequence[int]) -> dict[str, list[int]]:

@@ -19,6 +19,8 @@ PAYMENT_METRICS = {
     "skipped": "further requests that were due, but found no free coin in their team",
     "throughput": "committed payments a second, until the last of them",
     "latency": "median seconds from a payment's request to its commit",
+    "latency_p99": "seconds within which 99 % of those commits came",
+    "distant_latency": "median seconds from a payment's request until a distant payee can spend",
     "pruned_transfers": "transfers that the merge of all histories prunes",
 }
 
@@ -44,6 +46,9 @@ class SimulatedPayments:
             raise InvalidInput("payments: decisions, successive and subsets belong to rounds")
         if not scenario.rules.get("ledger", True):
             raise InvalidInput("rules: ledger: the table [payments] needs it")
+        assert scenario.payments is not None
+        if scenario.payments.team_liars:
+            find_colluder(scenario.payments.team_liars)
 
     def find_adversary(self, name: str) -> type:
         return find_colluder(name)
@@ -60,9 +65,9 @@ class SimulatedPayments:
         if scenario.has_teams:
             yield "faults", "each team tolerates its own number of liars"
         else:
-            yield "payments.crossing payments.follow", "the swarm has no teams"
+            yield "payments.crossing payments.distant payments.follow", "the swarm has no teams"
         if scenario.rules.get("teams"):
-            yield "teams.cell_size", "the rules list the teams"
+            yield "teams.cell_size teams.disjoint", "the rules list the teams"
 
     def run(
         self, device: Device, seed: int, progress: Callable[[dict[str, float]], object] | None

@@ -7,6 +7,8 @@ import statistics
 from collections.abc import Mapping
 from typing import Any
 
+import numpy as np
+
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.payments.history import MergedHistory, merge_certificates
 from tmesh.payments.roster import SwarmRoster
@@ -27,6 +29,7 @@ class PaymentResult:
     skipped: int  #: the requests that were not made, since their team had no free coin
     #: The encoded certificates of all blocks that each honest agent holds at the end.
     certificates: Mapping[int, frozenset[builtins.bytes]]
+    follows_all: bool  #: the agents keep the blocks of all teams
     is_at_rest: bool  #: all requests have verdicts, and all blocks and receipts have spread
     seconds: float  #: until then, or else until the run was stopped
     bytes: int  #: sent by all agents, with headers
@@ -52,7 +55,7 @@ class PaymentResult:
     @functools.cached_property
     def digests(self) -> dict[int, builtins.bytes]:
         """The digest of each honest agent's own merge. It is empty unless they follow all teams."""
-        if self.settings.follow == "own" and len(self.roster.teams) > 1:
+        if not self.follows_all and len(self.roster.teams) > 1:
             return {}
         return {
             agent: merge_certificates(held, self.roster).digest
@@ -90,11 +93,15 @@ class PaymentResult:
         """Return the figures of the payments, without the leases and the double spends."""
         payments = self.select("payment")
         spans = [(p.asked_at, p.committed_at) for p in payments if p.committed_at is not None]
+        seconds = [end - start for start, end in spans]
+        distant = [p.spendable_at - p.asked_at for p in payments if p.is_distant and p.spendable_at]
         return {
             "payments": len(payments),
             "committed": len(spans),
             "throughput": len(spans) / max([self.settings.duration, *(end for _, end in spans)]),
-            "latency": statistics.median(end - start for start, end in spans) if spans else None,
+            "latency": statistics.median(seconds) if seconds else None,
+            "latency_p99": float(np.percentile(seconds, 99)) if seconds else None,
+            "distant_latency": statistics.median(distant) if distant else None,
         }
 
     def to_dict(self) -> dict[str, Any]:
@@ -117,6 +124,6 @@ class PaymentResult:
 
 
 def _describe_request(request: TransferRequest) -> dict[str, Any]:
-    plain = "purpose agent asked_at decided_at cause is_free is_crossing"
+    plain = "purpose agent asked_at decided_at cause is_free is_crossing is_distant spendable_at"
     fields = {name: getattr(request, name) for name in plain.split()}
     return {"id": request.entry.id.hex(), "team": request.transfer.team, **fields}

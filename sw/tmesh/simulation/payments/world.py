@@ -4,15 +4,16 @@ import contextlib
 import functools
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.sections.records import JournalEntry
 from tmesh.core.devices import Device
 from tmesh.fusion.counting import BLOCKS
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments.keeper import Keeper
+from tmesh.payments.keeper import Keeper, ReceiptArrived
 from tmesh.payments.roster import SwarmRoster
 from tmesh.payments.state import TransferResult
 from tmesh.payments.store import LogId
@@ -23,16 +24,32 @@ from tmesh.simulation.payments.market import SimulatedMarket, TransferRequest
 from tmesh.simulation.payments.result import PaymentResult
 from tmesh.simulation.payments.simulation import PERIOD, LedgerSimulation
 from tmesh.simulation.swarm.world import SwarmWorld
-from tmesh.simulation.teams.layout import choose_team_rules, draw_captured, list_partitions
+from tmesh.simulation.teams.layout import (
+    choose_team_rules,
+    draw_captured,
+    draw_team_liars,
+    list_partitions,
+)
 
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
 
 
+class _MarketSimulation(LedgerSimulation):
+    """Also tells the market of each receipt that arrives."""
+
+    users: SimulatedMarket
+
+    def _handle_effect(self, agent: int, effect: Any) -> None:
+        if isinstance(effect, ReceiptArrived):
+            self.users.note_receipt(agent, effect.receipt.id)
+        super()._handle_effect(agent, effect)
+
+
 class LedgerWorld(SwarmWorld):
     """Builds a swarm whose agents keep their ledgers in memory. It runs once."""
 
-    simulation_class = LedgerSimulation
+    simulation_class = _MarketSimulation
     simulation: LedgerSimulation
 
     def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
@@ -88,7 +105,15 @@ class LedgerWorld(SwarmWorld):
             rules = choose_team_rules(self.scenario, self.graph, self.device.config.f, degree)
         else:
             rules = super()._choose_rules(degree)
-        return rules.model_copy(update={"ledger": True})
+        return rules.model_copy(update={"ledger": rules.ledger or True})
+
+    def _draw_further_liars(self) -> dict[int, str]:
+        if not self.settings.team_liars:
+            return {}
+        everyone = Deciders((1 << self.scenario.agents) - 1, self.scenario.declared)
+        teams = [team.deciders for team in self.rules.teams] or [everyone]
+        liars = draw_team_liars(self.graph, teams, self.kinds, random.Random(f"liars {self.seed}"))
+        return dict.fromkeys(liars, self.settings.team_liars)
 
     def _list_partitions(self) -> tuple[Partition, ...]:
         return list_partitions(self.scenario, self.scene.positions)
@@ -100,7 +125,7 @@ class LedgerWorld(SwarmWorld):
             store = self.keepers[agent].store
         else:
             store = self._files.enter_context(contextlib.closing(LedgerFile(None, key)))
-        follows_all = self.settings.follow == "all"
+        follows_all = self.settings.follow != "own"
         keeper = self.keepers[agent] = Keeper(self.roster, key, store, follows_all=follows_all)
         if agent in self.scene.colluders:
             colluder = super()._make_agent(agent, records)
@@ -145,7 +170,7 @@ class LedgerWorld(SwarmWorld):
                 keeper.add_certificate(certificate)
 
     def _needs_log(self, keeper: Keeper, log: LogId) -> bool:
-        return self.settings.follow == "all" or not set(log).isdisjoint(keeper.teams)
+        return self.settings.follow != "own" or not set(log).isdisjoint(keeper.teams)
 
     def _is_at_rest(self) -> bool:
         """Tell whether all requests have verdicts, and the honest agents have all their logs."""
@@ -193,6 +218,7 @@ class LedgerWorld(SwarmWorld):
             requests=tuple(self.market.requests),
             skipped=self.market.skipped,
             certificates=self._read_blocks(),
+            follows_all=self.settings.follow != "own",
             is_at_rest=self._is_at_rest(),
             seconds=self.network.now,
             bytes=self.network.bytes,

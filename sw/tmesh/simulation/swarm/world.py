@@ -1,5 +1,6 @@
 """Simulates the swarm of a scenario whose TOML file has a `[question]` table."""
 
+import dataclasses
 import inspect
 import random
 from collections import defaultdict
@@ -58,11 +59,14 @@ class SwarmWorld:
         rng = np.random.default_rng(seed)
         self.kinds = scenario.kinds(rng)
         self.scene = draw_scene(scenario, self.kinds, rng)
-        edges, mesh, colluders = scenario.read_edges(), self.scene.mesh, self.scene.colluders
+        edges, mesh = scenario.read_edges(), self.scene.mesh
         self.trials = [draw_trial(question, self.scene, rng) for question in questions]
         scenario.check_ids({t.question.file: t.table.names for t in self.trials if t.question.file})
         self.graph = nx.Graph({agent: near.tolist() for agent, near in enumerate(mesh.ever)})
         self.rules = self._choose_rules(degree=2 * self.graph.size() / agents)
+        self.kinds |= self._draw_further_liars()
+        colluders = {agent: find_colluder(name) for agent, name in self.kinds.items()}
+        self.scene = dataclasses.replace(self.scene, colluders=colluders)
         keys, self._signers = CountingKeys.simulated(agents, seed)
         secrets, votes = [signer.secret for signer in self._signers], None
         if self.rules.aggregate:
@@ -97,6 +101,10 @@ class SwarmWorld:
     def _choose_rules(self, degree: float) -> SectionRules:
         diameter = nx.diameter(self.graph, usebounds=True)
         return self.scenario.section_rules(self.device.config.f, diameter, degree)
+
+    def _draw_further_liars(self) -> dict[int, str]:
+        """Return the kinds of the liars whose places depend on the teams in `rules`."""
+        return {}
 
     def _list_partitions(self) -> tuple[Partition, ...]:
         return self.scenario.partitions

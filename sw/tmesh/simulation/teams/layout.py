@@ -1,13 +1,16 @@
 """The cover, the splits and the captured teams that a scenario's table `[teams]` asks for."""
 
 import random
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING
 
 import networkx as nx
 
+from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.teams.cover import build_cover
+from tmesh.consensus.teams.disjoint import build_disjoint_teams
+from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.core.numeric import FloatArray
 from tmesh.simulation.network import Partition
 from tmesh.simulation.teams.capture import select_right_half
@@ -23,7 +26,9 @@ def choose_team_rules(
 ) -> SectionRules:
     """Return the rules with the cover. Messages need to cross only the widest team."""
     listed = scenario.section_rules(f, diameter=1).teams
-    teams = listed or build_cover(mesh, (scenario.teams or TeamSettings()).cell_size)
+    settings = scenario.teams or TeamSettings()
+    build_teams = build_disjoint_teams if settings.disjoint else build_cover
+    teams = listed or build_teams(mesh, settings.cell_size)
     diameter = 1
     for team in teams:
         links = nx.Graph(mesh.subgraph(team.agents))
@@ -48,3 +53,25 @@ def draw_captured(scenario: "Scenario", teams: Sequence[Team], rng: random.Rando
     if count > len(teams):
         raise InvalidInput(f"teams: captured: there are only {len(teams):,} teams")
     return rng.sample(teams, count)
+
+
+def draw_team_liars(
+    mesh: "nx.Graph[int]", teams: Sequence[Deciders], present: Collection[int], rng: random.Random
+) -> list[int]:
+    """Choose liars beside the `present` ones, until no team tolerates a further one.
+
+    An agent stays honest if the other honest members of a team need it to reach each other.
+    """
+
+    def tolerates(team: Deciders, liars: int) -> bool:
+        if (team.members & liars).bit_count() > team.faults:
+            return False
+        return nx.is_connected(mesh.subgraph(bits(team.members & ~liars)))
+
+    drawn = list[int]()
+    for agent in rng.sample(sorted(set(mesh) - set(present)), len(mesh) - len(present)):
+        liars = bitmap([*present, *drawn, agent])
+        own_teams = [team for team in teams if team.members >> agent & 1]
+        if own_teams and all(tolerates(team, liars) for team in own_teams):
+            drawn.append(agent)
+    return drawn

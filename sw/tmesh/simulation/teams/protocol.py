@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from tmesh.core.devices import Device
 from tmesh.simulation.swarm.sections import SimulatedSections
 from tmesh.simulation.teams.settings import TeamSettings
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.simulation.teams.result import TeamResult
@@ -26,6 +27,8 @@ class SimulatedTeams:
 
     def check(self) -> None:
         self.flat.check()
+        if (self.flat.scenario.teams or TeamSettings()).disjoint:
+            raise InvalidInput("teams: disjoint: it needs [payments], since frames need overlaps")
 
     def find_adversary(self, name: str) -> type:
         return self.flat.find_adversary(name)

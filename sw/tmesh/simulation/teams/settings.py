@@ -17,6 +17,9 @@ class TeamSettings(Settings):
 
     cell_size: Annotated[int, Field(ge=MIN_CELL_SIZE, le=MAX_CELL_SIZE)] = CELL_SIZE
     """Mean number of agents in a cell. A team is a cell with its neighbours."""
+    disjoint: bool = False
+    """Only with `[payments]`: make each team a cell without its neighbours. Such teams pay faster,
+    but are captured more easily."""
     spread: bool = True
     """Pass the certificates of all teams from neighbour to neighbour. Otherwise the run ends when
     each agent holds those of its own teams."""

@@ -173,6 +173,52 @@ def test_the_load_is_fixed_for_each_team_and_a_share_of_it_crosses():
     assert not {("west", "east"), ("east", "west")} & set(routes)
 
 
+#: Four disjoint teams of four in a ring.
+DISJOINT = vary(
+    agents=16,
+    rules={"ledger": 2},
+    teams={"disjoint": True, "cell_size": 4},
+    payments={"duration": 1, "load": 3, "coins": 2, "follow": "own"},
+)
+
+
+def are_linked(result, first, second):
+    teams = {team.prefix: set(team.agents) for team in result.roster.genesis.teams}
+    return any(set(link) & teams[first] and set(link) & teams[second] for link in result.links)
+
+
+def test_a_scenario_keeps_version_1_unless_its_rules_name_2():
+    idle = vary(DISJOINT, payments={"duration": 0.1, "load": 0})
+    for rules, version in ({}, 1), ({"ledger": True}, 1), ({"ledger": 2}, 2):
+        assert tmesh.run(idle.varied(rules=rules)).roster.genesis.ledger_version == version
+
+
+def test_among_disjoint_teams_a_neighbouring_one_has_a_link():
+    result = tmesh.run(vary(DISJOINT, payments__crossing=1))
+    audit(result)
+    assert sorted(a for team in result.roster.genesis.teams for a in team.agents) == list(range(16))
+    for payment in result.requests:
+        assert payment.is_crossing
+        assert are_linked(result, payment.transfer.team, payment.transfer.outputs[0].team)
+        assert payment.asked_at < payment.spendable_at
+
+
+@pytest.mark.parametrize("teams", [{"disjoint": True, "cell_size": 4}, None])
+@pytest.mark.parametrize("kind", ["mute", "evidence"])
+def test_each_team_pays_beside_as_many_liars_as_it_tolerates(kind, teams):
+    result = tmesh.run(vary(DISJOINT, teams=teams, payments__team_liars=kind))
+    audit(result)
+    assert set(list_causes(result, "payment")) == {None}
+    assert set(result.liars.values()) == {kind}
+    groups = [team.agents for team in result.roster.genesis.teams] or [range(16)]
+    assert [len(result.liars.keys() & group) for group in groups] == ([1] * 4 if teams else [5])
+
+
+def test_the_99th_percentile_lies_between_the_two_slowest_of_few_payments(story):
+    *_, second, slowest = sorted(p.decided_at - p.asked_at for p in story.select("payment"))
+    assert second < story.measure_payments()["latency_p99"] < slowest
+
+
 def test_a_run_that_ends_in_a_split_says_so():
     split = {"start": 0, "end": 9, "groups": [list(range(6))]}
     result = tmesh.run(vary(partitions=[split], seconds=3))
@@ -197,6 +243,12 @@ def test_the_rule_ledger_changes_no_verdict_of_a_question():
     [
         ({"question": {"kind": "frames"}}, "neither a .question."),
         ({"rules__ledger": False}, "needs it"),
+        ({"payments__distant": 0.7}, "shares exceed 1"),
+        ({"payments__team_liars": "shy"}, "shy"),
+        (
+            {"payments": None, "question": {"kind": "frames"}, "teams__disjoint": True},
+            "frames need overlaps",
+        ),
         ({"decisions": 2}, "belong to rounds"),
         ({"payments__follow": "some"}, "follow"),
         ({"teams__captured": 4}, "only 3 teams"),
