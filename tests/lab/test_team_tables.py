@@ -54,7 +54,11 @@ def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypat
     assert seconds["short fade"] > healthy["last agent, s"]
 
 
-def test_teams_and_the_flat_swarm_commit_the_same_load(tmp_path):
-    rows = measure("payments", tmp_path, "--agents=16", f"--picture={tmp_path}/payments.svg")
-    assert [row["committed, %"] for row in rows] == [100, 100, 100]
-    assert "follow own" in (tmp_path / "payments.svg").read_text(encoding="utf-8")
+def test_a_row_of_payments_has_both_versions_and_the_risk_of_capture(tmp_path, monkeypatch):
+    monkeypatch.setattr("tmesh_lab.experiments.team_payments.DURATION", 2.0)
+    options = "--agents=16", "--seed=1", f"--picture={tmp_path}/payments.svg"
+    (row,) = measure("payments", tmp_path, *options)
+    assert (row["committed, %"], row["one team is captured in"]) == (100, 300)
+    assert 0 < row["median, s"] < row["99th percentile, s"]
+    assert row["median, s"] <= row["version 1, median, s"]
+    assert "version 2" in (tmp_path / "payments.svg").read_text(encoding="utf-8")

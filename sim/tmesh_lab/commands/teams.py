@@ -8,14 +8,14 @@ import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 
-#: The default numbers of agents and of runs, for each table.
+#: The default numbers of agents and of runs, for each table. Those of payments fall with the size.
 _DEFAULTS = {
     "radio": ([64, 256, 1000, 4000], 3),
     "relay": ([16, 64, 256, 1000], 3),
     "split": ([256], 3),
     "lies": ([1000], 20),
     "moves": ([256], 20),
-    "payments": ([16, 64, 256, 1000], 1),
+    "payments": ([16, 64, 256, 1000], None),
     "split-payments": ([256], 1),
 }
 
@@ -26,7 +26,10 @@ def teams(
         list[int] | None, typer.Option(min=16, help="Number of agents; may be repeated.")
     ] = None,
     runs: Annotated[int | None, typer.Option(min=1, help="Runs for each row.")] = None,
-    seed: Annotated[int, typer.Option(min=0, help="Seed of the first run.")] = 8000,
+    seed: Annotated[
+        int | None,
+        typer.Option(min=0, help="Seed of the first run; default: 8000, or 15600 for payments."),
+    ] = None,
     picture: Annotated[
         Path | None,
         typer.Option(help="For radio, relay and payments: draw the table to this file."),
@@ -36,7 +39,7 @@ def teams(
         int, typer.Option(min=4, max=5, help="For lies: the version of the arithmetic.")
     ] = 4,
 ) -> None:
-    """Measure overlapping teams, in a mesh with twelve neighbours for each agent.
+    """Measure teams, in a mesh with twelve neighbours for each agent.
 
     The table radio has the cost on one 802.11 channel, and takes about an hour. The table relay
     compares a decision with an ideal schedule, and gives 64 agents weak links or motion. The table
@@ -77,15 +80,22 @@ def teams(
         "payments": team_payments.measure_payments,
         "split-payments": team_payments.measure_split_payments,
     }[table]
-    seeds = range(seed, seed + (runs or count))
+    if seed is None:
+        seed = 15600 if table == "payments" else 8000
+
+    def list_seeds(size: int) -> range:
+        return range(seed, seed + (runs or count or team_payments.count_runs(size)))
+
     config = dataclasses.replace(CONFIGS[team_radio.CONFIG], arithmetic=arithmetic)
     with open_device("model", config) as device:
         rows = print_tables(
-            row for size in agents or sizes for row in measure_rows(size, seeds, device)
+            (row for n in agents or sizes for row in measure_rows(n, list_seeds(n), device)),
+            hidden=team_payments.HIDDEN_COLUMNS if table == "payments" else (),
         )
         mesh_rows = []
         if table == "relay" and relay_meshes.AGENTS in (agents or sizes):
             print()
+            seeds = list_seeds(relay_meshes.AGENTS)
             mesh_rows = print_tables(relay_meshes.measure_meshes(seeds, device))
             mesh_rows = relay_meshes.complete_rows(mesh_rows, rows)
     write_json(json_path, rows + mesh_rows)

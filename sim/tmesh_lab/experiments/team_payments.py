@@ -1,4 +1,4 @@
-"""Ledgers on one shared radio channel: their cost as the swarm grows, and a split in halves."""
+"""Ledgers on one shared radio channel: a payment's time in growing swarms, and a split."""
 
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -7,7 +7,10 @@ from typing import Any, NamedTuple
 import networkx as nx
 import numpy as np
 
+from tmesh.consensus.teams.cover import CELL_SIZE
+from tmesh.consensus.teams.disjoint import compute_capture_risk
 from tmesh.core.devices import Device
+from tmesh.node.drafting import spell_ledger_rule
 from tmesh.simulation.payments.result import PaymentResult
 from tmesh.simulation.swarm import Scenario, run
 from tmesh_lab.experiments.fusion import Row
@@ -15,9 +18,8 @@ from tmesh_lab.experiments.radio import compute_radius
 from tmesh_lab.experiments.team_radio import CONFIG
 from tmesh_lab.experiments.wide_meshes import DEGREE
 
-#: The payments a second in each team, and the simulated seconds for which they come.
-LOAD = 4.0
-DURATION = 2.0
+#: The simulated seconds for which payments come.
+DURATION = 10.0
 
 #: The simulated seconds of a split, and the payments a second in each team meanwhile.
 SPLIT_SECONDS = 8.0
@@ -26,80 +28,156 @@ SPLIT_LOAD = 1.0
 #: A run stops this many simulated seconds after its load, even if payments still wait.
 _PATIENCE = 12.0
 
-_OWN, _ALL, _FLAT = "teams, follow own", "teams, follow all", "flat"
+#: The size at which the table also varies the teams, the liars and the votes.
+_VARIED_AGENTS = 64
 
-#: Larger swarms only follow their own teams, since the other variants take too long to simulate.
-_MAX_COMPARED = 256
+#: Larger swarms get fewer runs, and those beyond the second size a lower load.
+_MAX_SMALL_SWARM = 64
+_MAX_MEDIUM_SWARM = 256
 
-_THROUGHPUT, _LATENCY, _TRAFFIC = "payments a second", "median time, s", "sent by an agent, kB"
+#: The columns that only the picture and the JSON file use.
+HIDDEN_COLUMNS = ("agents", "variant", "sent by an agent, kB")
+
+_MEDIAN = "median, s"
+_TAIL = "99th percentile, s"
+_OLD_MEDIAN = "version 1, median, s"
+
+_DISJOINT = {"disjoint": True}
 
 
-class _Cost(NamedTuple):
-    teams: int
-    committed: float  #: the percentage of the payments that were due
-    throughput: float
-    latency: float
-    kilobytes: float
+class _Case(NamedTuple):
+    """One row: the tables `[teams]` and `[payments]` of its scenario, and the kind of its votes."""
+
+    name: str
+    teams: dict[str, Any] | None
+    payments: dict[str, Any]
+    aggregate: bool = False
+    #: Whether version 1 runs too, which more than doubles the processor time.
+    is_compared: bool = True
 
 
-def build_scenario(agents: int, teams: dict[str, Any] | None, **payments: Any) -> Scenario:
-    """Return a scenario of payments on 802.11 with aggregate votes, and without liars."""
-    payments = {"load": LOAD, "duration": DURATION, "crossing": 0.1, "coins": 2} | payments
+class _Sample(NamedTuple):
+    """The payments of one or several runs."""
+
+    due: int
+    seconds: list[float]  #: of each payment that has committed
+    risks: list[float]  #: of each team's capture
+    kilobytes: float  #: that the mean agent sends in a run
+
+
+def build_scenario(
+    agents: int,
+    teams: dict[str, Any] | None,
+    *,
+    version: int = 2,
+    aggregate: bool = False,
+    **payments: Any,
+) -> Scenario:
+    """Return a scenario of payments on 802.11, in which agents follow only their own teams."""
+    payments = {"duration": DURATION, "crossing": 0.1, "coins": 2, "follow": "own", **payments}
+    rule = spell_ledger_rule(version)
     keys: dict[str, Any] = {
         "channel": "802.11",
         "topology": {"radius": compute_radius(agents, DEGREE)},
-        "rules": {"aggregate": True, "hashed_proposals": True},
+        "rules": {"aggregate": aggregate, "hashed_proposals": True, "ledger": rule},
         "teams": teams,
         "payments": payments,
         "seconds": payments["duration"] + _PATIENCE,
     }
-    return Scenario(agents=agents, device="model", config=CONFIG, stand_in=True, **keys)
+    return Scenario(agents=agents, device="model", config=CONFIG, stand_in=aggregate, **keys)
+
+
+def count_runs(agents: int) -> int:
+    """Return the default number of runs for each row of `measure_payments`."""
+    if agents <= _MAX_SMALL_SWARM:
+        return 5
+    return 2 if agents <= _MAX_MEDIUM_SWARM else 1
 
 
 def measure_payments(agents: int, seeds: Sequence[int], device: Device) -> Iterator[Row]:
-    """Yield a row for each variant. The flat swarm gets the load of all teams together."""
-    own = [_measure_run(build_scenario(agents, {}, follow="own"), seed, device) for seed in seeds]
-    yield _summarise_costs(agents, _OWN, own)
-    if agents > _MAX_COMPARED:
-        return
-    variants = {
-        _ALL: [build_scenario(agents, {}, follow="all") for _ in seeds],
-        _FLAT: [build_scenario(agents, None, load=LOAD * cost.teams) for cost in own],
-    }
-    for name, scenarios in variants.items():
-        runs = zip(scenarios, seeds, strict=True)
-        yield _summarise_costs(agents, name, [_measure_run(*each, device) for each in runs])
+    """Yield the rows of one size. Each pools the payments of all seeds.
+
+    The risk of capture is that of a single team, averaged over the teams.
+    """
+    for number, case in enumerate(_list_cases(agents)):
+        new = _sample_runs(agents, case, 2, seeds, device)
+        old = _sample_runs(agents, case, 1, seeds, device).seconds if case.is_compared else []
+        yield {
+            "swarm": f"{agents:,} agents, {case.name}",
+            "payments a second in each team": case.payments["load"],
+            "committed, %": 100 * len(new.seconds) / new.due if new.due else "–",
+            _MEDIAN: _find_percentile(new.seconds, 50),
+            _TAIL: _find_percentile(new.seconds, 99),
+            _OLD_MEDIAN: _find_percentile(old, 50),
+            "one team is captured in": round(float(f"{1 / np.mean(new.risks):.2g}")),
+            "agents": agents,
+            "variant": number,
+            "sent by an agent, kB": new.kilobytes,
+        }
 
 
-def _measure_run(scenario: Scenario, seed: int, device: Device) -> _Cost:
-    result: PaymentResult = run(scenario, device, seed)
-    figures = result.measure_payments()
-    return _Cost(
-        teams=len(result.roster.teams),
-        committed=100 * figures["committed"] / (figures["payments"] + result.skipped),
-        throughput=figures["throughput"],
-        latency=figures["latency"] or np.inf,
-        kilobytes=result.bytes / result.agents / 1e3,
+def _list_cases(agents: int) -> list[_Case]:
+    """List the rows of one size. The first is the layout that suits it best."""
+    if round(agents / CELL_SIZE) < 2:
+        return [_Case("flat", None, {"load": 4})]
+    load = 4 if agents <= _MAX_MEDIUM_SWARM else 1
+    cases = [_Case("disjoint teams", _DISJOINT, {"load": load})]
+    if agents == _VARIED_AGENTS:
+        cases += [
+            _Case("overlapping teams", {}, {"load": 1}),
+            _Case("disjoint, f dead", _DISJOINT, {"load": load, "team_liars": "mute"}),
+            _Case("disjoint, f liars", _DISJOINT, {"load": load, "team_liars": "evidence"}),
+            _Case(
+                "disjoint, aggregate votes",
+                _DISJOINT,
+                {"load": load},
+                aggregate=True,
+                is_compared=False,
+            ),
+            _Case("flat", None, {"load": 0.5}, is_compared=False),
+            _Case("flat, aggregate votes", None, {"load": 0.5}, aggregate=True, is_compared=False),
+        ]
+    if agents <= _MAX_MEDIUM_SWARM:
+        payments = {"load": 1, "crossing": 0, "distant": 0.5}
+        name = "disjoint, until a distant payee can spend"
+        cases.append(_Case(name, _DISJOINT, payments, is_compared=False))
+    return cases
+
+
+def _sample_runs(
+    agents: int, case: _Case, version: int, seeds: Sequence[int], device: Device
+) -> _Sample:
+    scenario = build_scenario(
+        agents, case.teams, version=version, aggregate=case.aggregate, **case.payments
     )
+    due = 0
+    sent_bytes = 0
+    seconds = list[float]()
+    risks = list[float]()
+    for seed in seeds:
+        result: PaymentResult = run(scenario, device, seed)
+        payments = result.select("payment")
+        if result.settings.distant:
+            spans = [(each.asked_at, each.spendable_at) for each in payments if each.is_distant]
+        else:
+            spans = [(each.asked_at, each.committed_at) for each in payments]
+        due += len(spans) + result.skipped
+        seconds += [end - start for start, end in spans if end is not None]
+        sent_bytes += result.bytes
+        risks += map(compute_capture_risk, result.roster.teams.values())
+    return _Sample(due, seconds, risks, sent_bytes / len(seeds) / agents / 1e3)
 
 
-def _summarise_costs(agents: int, name: str, costs: Sequence[_Cost]) -> Row:
-    teams, committed, throughput, latency, kilobytes = np.mean(costs, axis=0).tolist()
-    return {
-        "agents": agents,
-        "variant": name,
-        "ledgers": round(teams),
-        "committed, %": round(committed),
-        _THROUGHPUT: throughput,
-        _LATENCY: latency,
-        _TRAFFIC: kilobytes,
-    }
+def _find_percentile(seconds: Sequence[float], percent: int) -> float | str:
+    return float(np.percentile(seconds, percent)) if seconds else "–"
 
 
 def measure_split_payments(agents: int, seeds: Sequence[int], device: Device) -> Iterator[Row]:
     """Yield a row for each run whose mesh is split in halves for as long as the load lasts."""
     teams = {"split_seconds": SPLIT_SECONDS}
-    scenario = build_scenario(agents, teams, load=SPLIT_LOAD, duration=SPLIT_SECONDS, follow="own")
+    scenario = build_scenario(
+        agents, teams, aggregate=True, load=SPLIT_LOAD, duration=SPLIT_SECONDS
+    )
     for seed in seeds:
         result: PaymentResult = run(scenario, device, seed)
         quorate = _list_quorate(result)
@@ -134,28 +212,28 @@ def _list_quorate(result: PaymentResult) -> list[str]:
 
 
 def draw_payments(rows: Sequence[Row], path: Path) -> None:
-    """Plot the figures of `measure_payments` against the number of agents."""
+    """Plot the times in the first row of each size against the number of agents."""
     from matplotlib.figure import Figure
 
     from tmesh.cli.report.run_picture import apply_style
     from tmesh.cli.report.symbols import BLUE, GREEN, GREY
     from tmesh.support.figures import write
 
-    titles = {
-        _THROUGHPUT: "the swarm's payments a second",
-        _LATENCY: "a payment's median seconds",
-        _TRAFFIC: "kB that an agent sends",
+    curves = {
+        _OLD_MEDIAN: ("version 1, median", GREY),
+        _TAIL: ("version 2, 99th percentile", GREEN),
+        _MEDIAN: ("version 2, median", BLUE),
     }
-    sizes = sorted({int(row["agents"]) for row in rows})
+    first_rows = {int(row["agents"]): row for row in rows if row["variant"] == 0}
+    sizes = sorted(first_rows)
     with apply_style():
-        figure = Figure((9, 3.2), layout="constrained")
-        for axes, (column, title) in zip(figure.subplots(1, 3), titles.items(), strict=True):
-            for name, colour in (_FLAT, GREY), (_ALL, GREEN), (_OWN, BLUE):
-                own = [row for row in rows if row["variant"] == name]
-                points = [row["agents"] for row in own], [row[column] for row in own]
-                axes.plot(*points, "o-", color=colour, label=name)
-            axes.set(title=title, xlabel="agents", xscale="log", ylim=(0, None))
-            axes.set_xticks(sizes, [f"{size:,}" for size in sizes])
-            axes.minorticks_off()
-        figure.axes[0].legend(reverse=True)
+        figure = Figure((6, 3.2), layout="constrained")
+        axes = figure.subplots()
+        for column, (label, colour) in curves.items():
+            seconds = [first_rows[size][column] for size in sizes]
+            axes.plot(sizes, seconds, "o-", color=colour, label=label)
+        axes.set(title="a payment's seconds", xlabel="agents", xscale="log", ylim=(0, None))
+        axes.set_xticks(sizes, [f"{size:,}" for size in sizes])
+        axes.minorticks_off()
+        axes.legend()
         write(figure, path)
