@@ -362,6 +362,8 @@ class SectionAgent:
         if source == self.me or not members >> source & members >> self.me & 1:
             raise InvalidInput("message: it is not between two deciders of its slot")
         self._scope.absent &= ~(1 << source)
+        if slot.id not in self.instances and self._scope.silent.get(slot.resource):
+            self._hear_silent(gossip)
         if slot.id not in self.instances and self._is_final(slot):
             self._answer_straggler(source, gossip)
             return
@@ -391,6 +393,12 @@ class SectionAgent:
             self._scope.absent &= ~(1 << source)
             instance.relay.hear(source, gossip)
             instance.relay.spread()
+
+    def _hear_silent(self, gossip: Gossip) -> None:
+        """End the silence of members whose items came too late for their slot."""
+        scope = SlotScope(self._scope, gossip.slot)
+        for item in filter(scope.ends_silence, gossip.items):
+            scope.check_item(item)
 
     def _is_final(self, slot: Slot) -> bool:
         return slot.id in self.certificates or slot.id in self._archive
@@ -498,7 +506,7 @@ class SectionAgent:
         slot, section = instance.scope.slot, instance.section
         if slot in self._beliefs or section.has_opened or instance.ballot.best:
             instance.is_asked = True
-        elif (
+        elif not instance.defer_asking() and (
             section.window_started  # the agent signs an opening in any case
             or section.has_enough_witnesses
             or self._debts.charge(slot, section.list_askers())
@@ -573,6 +581,19 @@ class SectionAgent:
         self.certificates[slot.id] = certificate
         self._clear_slot(slot)
         self._watch_left_out(instance)
+        if slot.is_of_ledger:
+            self._push_certificate(instance, certificate)
+
+    def _push_certificate(self, instance: Instance, certificate: SlotCertificate) -> None:
+        """Send a block to the neighbours whose reports this agent's section has left out.
+
+        They may have fused another value. If they had to ask, their next reports would be late too.
+        """
+        if included := instance.section.closed_with:
+            gossip = Gossip(certificate.slot, rank=FINAL, certificate=certificate.encoded)
+            others = instance.scope.deciders.members & ~(1 << self.me)
+            for neighbour in bits(self._scope.neighbours & others & ~included):
+                self._reply(neighbour, gossip)
 
     def _watch_left_out(self, instance: Instance) -> None:
         """Note the members that a final slot has left out, and pass on their signs of life."""

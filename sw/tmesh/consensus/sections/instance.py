@@ -61,6 +61,8 @@ class Instance:
         self._own_digests: set[bytes] = set()
         #: Whether the host has had its chance to state evidence.
         self.is_asked = False
+        #: Whether the agent delays that, for a report that is still missing; None before it has.
+        self.is_deferring: bool | None = None
         #: The last provisional value that the caller got.
         self.provisional: Provisional | None = None
         entries = list(agent.journal.get(slot.id, ()))
@@ -171,6 +173,25 @@ class Instance:
             raise InvalidInput("message: it has notes, but this swarm does not aggregate votes")
         if self.section.window_started:  # a slot may wait for ever, and sums cost pairings
             self._aggregator.hear_notes(source, notes)
+
+    def defer_asking(self) -> bool:
+        """Return whether the agent should wait for a further report before it asks its host.
+
+        It waits once, for a beat but less than Δ. The reports' authors cannot report again, so the
+        slot must not depend on a report that may never come.
+        """
+        scope, rules = self.scope, self.scope.agent.rules
+        if self.is_deferring is False:
+            return False
+        if not scope.agent.mandate.is_incomplete(scope.slot, self.section.reports):
+            return False
+        if self.is_deferring is None:
+            self.is_deferring = True
+            scope.call_later(min(rules.beat, rules.delta / 2), self._end_deferral)
+        return True
+
+    def _end_deferral(self) -> None:
+        self.is_deferring = False
 
     def request_provisional(self) -> None:
         """Have the host fuse the openings received so far; emit the result as `Provisional`."""

@@ -1,5 +1,7 @@
 """The policy by which a host restricts its agent's votes while the swarm's members change."""
 
+from collections.abc import Mapping
+
 from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import Value
 
@@ -27,6 +29,25 @@ class Mandate:
         window exceeds Δ, absent members are awaited too.
         """
         return None
+
+    def skips_silent(self, slot: Slot) -> bool:
+        """Return whether a slot's section closes without the *silent* members.
+
+        A member is silent in a ledger once a section has closed without its opening, until its next
+        opening or presence arrives. Unlike absence, its votes do not end that.
+        """
+        return False
+
+    def awaits_all(self, slot: Slot) -> bool:
+        """Return whether a slot awaits the absent and the silent members, whatever its window."""
+        return False
+
+    def is_incomplete(self, slot: Slot, reports: Mapping[int, bytes]) -> bool:
+        """Return whether `reports` refer to a missing report, which the host should see first.
+
+        The agent then waits briefly for that one, before it asks its host for evidence.
+        """
+        return False
 
     def find_inherited(self, slot: Slot) -> Value | None:
         """Return the value that the swarm's former members last locked for `slot`, or None.

@@ -23,6 +23,7 @@ from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.pool import Pool
 from tmesh.consensus.sections.records import JournalEntry
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.station import Station
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import check_report
@@ -48,6 +49,8 @@ class AgentScope:
     neighbour_lists: dict[int, int] = dataclasses.field(default_factory=dict)
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
+    #: By a ledger's resource: the bitmask of its silent members; see `Mandate.skips_silent`.
+    silent: dict[bytes, int] = dataclasses.field(default_factory=dict)
     #: How often each member has become absent since a section last had its opening.
     misses: dict[int, int] = dataclasses.field(default_factory=dict)
     #: Whether the last slot may have ended without this agent, so that others count it as absent.
@@ -154,7 +157,7 @@ class SlotScope:
         formed, and allowed by the host's policy (`Mandate`).
 
         A valid item shows that its author is alive. As a side effect, this agent stops treating
-        that author as absent.
+        that author as absent. An opening or a presence also ends its silence.
         """
         keys = self.agent.genesis.keys
         if not self.deciders.members >> item.author & 1:
@@ -169,3 +172,10 @@ class SlotScope:
                 keys.record_check(item.signature, (self.slot.id, item))
         if self.agent.absent:
             self.agent.absent &= ~(1 << item.author)
+        if self.ends_silence(item):
+            self.agent.silent[self.slot.resource] &= ~(1 << item.author)
+
+    def ends_silence(self, item: Item) -> bool:
+        """Return whether `item` is the opening or the presence of a silent member."""
+        is_silent = self.agent.silent.get(self.slot.resource, 0) >> item.author & 1
+        return bool(is_silent) and item.topic in (OPENINGS, PRESENCE)

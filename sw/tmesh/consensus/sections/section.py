@@ -37,8 +37,10 @@ class Section:
         self.closed_with = 0
         self.window_started = False
         self._expected = scope.deciders.members
-        #: The members that were absent when the window started, and have been silent since.
+        #: The members that were absent when the window started, and have not been heard since.
         self._skipped = 0
+        #: The members that were silent in this ledger when the window started, and still are.
+        self._silent = 0
         self._is_first_beat = True
         #: Whether the window ended with under n − f openings, and they are still too few.
         self._is_short = False
@@ -166,21 +168,25 @@ class Section:
 
         The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
         waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
-        message's delay. Agents that have been silent since an earlier slot get one beat, in which
-        they can show that they are back.
+        message's delay. Agents that have been absent since an earlier slot get one beat, in which
+        they can show that they are back. The host's `Mandate` may give them more time, or none.
 
         If the first n − f openings arrive only after the window, all others get at least Δ more.
         After a split has healed, agents would otherwise close with different sections.
         """
         scope, rules = self._scope, self._scope.agent.rules
-        own_window = scope.agent.mandate.find_own_window(scope.slot)
+        mandate = scope.agent.mandate
+        own_window = mandate.find_own_window(scope.slot)
         window = own_window or rules.window
         self.window_started = True
         # A longer window is meant for the absent members. If slots ended without waiting for them,
         # a liar could make it grow for free, and then stall a slot by withholding its opening.
         is_lengthened = own_window is not None and own_window > rules.delta
-        self._skipped = 0 if is_lengthened else scope.agent.absent
-        if self._skipped:
+        if not (is_lengthened or mandate.awaits_all(scope.slot)):
+            self._skipped = scope.agent.absent
+            if mandate.skips_silent(scope.slot):
+                self._silent = scope.agent.silent.get(scope.slot.resource, 0)
+        if self._skipped & ~self._silent:
             scope.call_later(rules.beat, self._end_first_beat)
         scope.call_later(window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
@@ -213,11 +219,15 @@ class Section:
         for member in bits(missing & ~agent.absent):
             agent.misses[member] = agent.misses.get(member, 0) + 1
         agent.absent |= missing
+        if missing and (slot := self._scope.slot).is_of_ledger:
+            agent.silent[slot.resource] = agent.silent.get(slot.resource, 0) | missing
 
     def _find_awaited(self) -> int:
         """Return the bitmask of the members whose openings the agent still waits for."""
         self._skipped &= self._scope.agent.absent
-        missing = self._expected & ~self.covered
+        if self._silent:
+            self._silent &= self._scope.agent.silent[self._scope.slot.resource]
+        missing = self._expected & ~self.covered & ~self._silent
         return missing if self._is_first_beat else missing & ~self._skipped
 
     def _count_shortfall(self) -> int:
@@ -232,7 +242,7 @@ class Section:
         if self._count_shortfall() > 0:
             self._is_short = True
             self._timeouts += 1  # `try_closing` starts it, once n − f openings have arrived
-            self._skipped = 0  # the absent members may return with the others
+            self._skipped = self._silent = 0  # these members may return with the others
 
     def _count_timeout(self) -> None:
         self._timeouts -= 1
