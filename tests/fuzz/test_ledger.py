@@ -28,7 +28,10 @@ IMPORT = PAYEE.sign(
 )
 PAYEE.decide([IMPORT, JUNK])
 PAYEE.keeper.submit(ISSUE, "b")
-REPORTS = [encode_evidence(bench.replica.build_evidence([0.7]), 0) for bench in (PAYER, PAYEE)]
+REPORTS = [
+    encode_evidence(bench.replica.build_evidence(beliefs), 0)
+    for bench, beliefs in ((PAYER, []), (PAYEE, [0.7]))
+]
 
 MESSAGES = [
     PAYER.keeper.logs.build_heartbeat(),

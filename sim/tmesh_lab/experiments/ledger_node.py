@@ -29,7 +29,7 @@ _NUMBERS = itertools.count()
 
 async def serve(folder: str, has_judge: bool) -> None:
     """Run the node. Each order prepares some calls, and the next line starts them."""
-    options = {"judge": _draw_belief} if has_judge else {}
+    options: dict[str, Any] = {"judge": _draw_belief} if has_judge else {}
     async with tmesh.Node(folder, **options) as node:
         gc.freeze()  # as `tmesh node start` does it
         node.believe("choice", _CHOICE)

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, ForwardRef, TypeAlias
 from tmesh.core.config import core_config
 from tmesh.core.tiers import PRESENT_CONFIG
 from tmesh.fusion.attitude import Attitude, AttitudeKind
-from tmesh.fusion.blocks.kind import BlockEvidence, BlockKind
+from tmesh.fusion.blocks.kind import BlockKind, SecondBlockKind
+from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.choice import Choice, ChoiceKind
 from tmesh.fusion.direction import Direction, DirectionKind
 from tmesh.fusion.encoding import Reader
@@ -59,7 +60,7 @@ KINDS: MutableMapping[str, AnyKind] = _Kinds(
     attitude=AttitudeKind(),
     frames=FramesKind(),
     transaction=TransactionKind(),
-    block=BlockKind(),
+    **{kind.name: kind for kind in (BlockKind(), SecondBlockKind())},
     map="MapKind",
     trail="TrailKind",
 )

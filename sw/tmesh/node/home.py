@@ -70,9 +70,10 @@ class NodeSettings(Settings):
     channel: SerializeAsAny[ChannelModel] | None = None
     """For experiments: a simulated channel that delays and drops the node's outgoing messages. It
     is written like `channel` in a scenario file."""
-    follow: Literal["all", "own"] = "all"
+    follow: Literal["all", "own"] | None = None
     """In a swarm with a ledger and teams: whether the node keeps and passes on the blocks of `all`
-    teams, or only those of its `own`."""
+    teams, or only those of its `own`. By default it follows all, except in a ledger of version 2
+    with over eight teams."""
     byzantine: str = ""
     """For experiments: the kind of Byzantine agent that this node is, such as `stubborn`."""
     addresses: dict[str, Annotated[str, AfterValidator(checked_address)]] = Field(

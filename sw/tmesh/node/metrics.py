@@ -59,6 +59,12 @@ LEDGER_GAUGES = {
     "halted": "1 if the node has stopped a ledger, else 0",
 }
 
+#: The help texts of the counters for each member of a ledger.
+MEMBER_COUNTERS = {
+    "listed_bytes": "Bytes of the entries that a member has put into blocks",
+    "invalid_entries": "Invalid entries that a member has put into blocks",
+}
+
 
 class _Figures(Collector):
     def __init__(self, status: Callable[[], dict[str, Any]]) -> None:
@@ -83,6 +89,12 @@ def _collect_ledger(ledger: dict[str, Any]) -> Iterator[Metric]:
         for prefix, state in ledger["teams"].items():
             gauge.add_metric([prefix], bool(state[key]) if key == "halted" else state[key])
         yield gauge
+    for key, meaning in MEMBER_COUNTERS.items():
+        counter = CounterMetricFamily(f"tmesh_ledger_{key}", meaning, labels=["team", "agent"])
+        for prefix, state in ledger["teams"].items():
+            for agent, figures in state["members"].items():
+                counter.add_metric([prefix, agent], figures[key])
+        yield counter
     verdicts = CounterMetricFamily("tmesh_ledger_verdicts", "Judged entries", labels=["verdict"])
     for verdict, count in ledger["verdicts"].items():
         verdicts.add_metric([verdict], count)

@@ -87,7 +87,9 @@ class Node:
     It gets the `Transfer` and the outputs that it would spend. It returns a number from 0 to 1, or
     None for the default: 1, or 0 if an input has no owner. A plain function runs in another thread,
     and a coroutine function in the node's event loop. All calls for one block have Δ seconds. A
-    late or failed one counts as 0.5.
+    late or failed one counts as 0.5. With `vouch`, the judge is also asked about transfers before a
+    block lists them, so that a belief of exactly 1 can commit in one block instead of two. That
+    needs version 2 of the ledger, and a judge whose answers do not depend on their order.
 
     Raises `TMeshError` if the folder, the device's settings or the address cannot be used. Calls
     that wait raise `LinkError` if the node stops meanwhile.
@@ -95,11 +97,16 @@ class Node:
 
     _host: Host
 
-    def __init__(self, folder: str | Path, *, judge: JudgeCallback | None = None) -> None:
+    def __init__(
+        self, folder: str | Path, *, judge: JudgeCallback | None = None, vouch: bool = False
+    ) -> None:
+        if not isinstance(vouch, bool):
+            raise InvalidInput(f"vouch must be True or False, not {type(vouch).__name__}")
         if judge is not None and not callable(judge):
             raise InvalidInput(f"judge must be a function, not {type(judge).__name__}")
         self._home = Home(Path(folder))
         self._judge = judge
+        self._vouches = vouch
         self._ledger: Ledger | None = None
         self._began = time.monotonic()
         self._decisions = DecisionCounters()
@@ -117,7 +124,7 @@ class Node:
             if (service := self._host.ledger) is not None:
                 self._ledger = Ledger(service, home, self._explain_wait)
                 if self._judge is not None:
-                    service.set_judge(self._judge)
+                    service.set_judge(self._judge, vouches=self._vouches)
             await home.swarm.protocol.prepare()
             await self._host.accelerator.start()
             while self._early_beliefs:

@@ -471,7 +471,10 @@ class SectionsHost(MeshHost):
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token):
                 self._collapser.submit(self._lane, token, effect)
-            case Finalised(SlotCertificate(slot)) | Asked(slot) if slot.is_of_ledger:
+            case Finalised(SlotCertificate(slot), _, reports) if slot.is_of_ledger:
+                if self.ledger is not None:
+                    self.ledger.note_final(slot, reports)
+            case Asked(slot) if slot.is_of_ledger:
                 if self.ledger is not None:
                     self.ledger.plan_step()
             case Finalised(certificate, _, reports, counted, unchecked):

@@ -9,9 +9,12 @@ formats.
 4. `receipts`: how anybody checks a commit, with the members in the `roster`.
 5. `replica`: when a member reports, with the entries of its `queue`.
 6. `keeper`: one member's part in all ledgers. It copies blocks and receipts by `logs`, and reaches
-   other teams by `forwarding`.
+   other teams by `forwarding`, both along `routes`.
 7. `wallet`: how a member chooses its coins.
-8. `history`: the merge, which checks the teams' ledgers against each other.
+8. `history`: the merge, which checks the teams' ledgers against each other. It reads the blocks
+   that `certified` has verified.
+
+`tmesh.fusion.blocks.versions` has the one table of all that differs between the rules' versions.
 """
 
 from tmesh.fusion.blocks.agenda import SignedTransfer

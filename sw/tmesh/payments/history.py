@@ -6,24 +6,25 @@ nothing back: otherwise a captured team could fork its past, and so undo honest 
 """
 
 import dataclasses
-import itertools
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
 import cbor2
 
-from tmesh.consensus.sections import SlotCertificate
-from tmesh.consensus.wire.bitmasks import bits
-from tmesh.fusion.blocks.agenda import SignedTransfer, hash_bytes
-from tmesh.fusion.blocks.header import BlockHeader
-from tmesh.fusion.transactions.stages import COMMIT
+from tmesh.fusion.blocks.agenda import hash_bytes
+from tmesh.payments.certified import BlockCommit, CertifiedBlocks
 from tmesh.payments.refusals import Cause, Refused
-from tmesh.payments.roster import SwarmRoster, find_team
-from tmesh.payments.state import read_block
-from tmesh.payments.transfers import Transfer, split_output_id
-from tmesh.payments.validity import check_signers, check_transfer, decode_entry
-from tmesh.support.errors import InvalidCertificate, InvalidInput
+from tmesh.payments.roster import SwarmRoster
+from tmesh.payments.transfers import Output, Proofs, Transfer, split_output_id
+from tmesh.payments.validity import (
+    check_signers,
+    check_transfer,
+    decode_entry,
+    find_maker,
+    select_output,
+)
+from tmesh.support.errors import InvalidInput
 
 _DOMAIN = "tmesh history 1"
 
@@ -87,25 +88,18 @@ class MergedHistory:
         }
 
 
-class _Commit(NamedTuple):
-    """One commit of one entry."""
-
-    team: str
-    slot: int
-    height: int
-    entry: SignedTransfer
-
-
 def merge_certificates(
     certificates: Collection[bytes], roster: SwarmRoster, progress: Progress = lambda *_: None
 ) -> MergedHistory:
     """Audit encoded certificates of blocks. Their order and any repeats change nothing."""
-    blocks = _Blocks(roster)
+    blocks = CertifiedBlocks(roster)
     for done, encoded in enumerate(certificates, 1):
         blocks.add(encoded)
         progress("certificates", done, len(certificates))
+    blocks.add_receipts()
     commits, unlisted = blocks.list_commits()
-    audit = _Audit(roster, commits)
+    chain_ends, breaks = blocks.check_chains()
+    audit = _Audit(roster, commits, chain_ends, breaks)
     for done, transfer_id in enumerate(commits, 1):
         audit.check_commits(transfer_id)
         progress("transfers", done, len(commits))
@@ -128,79 +122,30 @@ def merge_certificates(
     )
 
 
-class _Blocks:
-    """Verified certificates, reduced to their votes, their headers and their agendas."""
-
-    def __init__(self, roster: SwarmRoster) -> None:
-        self._roster = roster
-        self._seen = set[bytes]()
-        self.ignored = set[bytes]()
-        #: By team and slot, then by digest, then by generation and epoch: the voters' bitmask.
-        self._votes = defaultdict[tuple[str, int], dict[bytes, dict[tuple[int, int], int]]](dict)
-        self._headers: dict[tuple[str, int, bytes], BlockHeader] = {}
-        self._agendas: dict[bytes, tuple[SignedTransfer, ...]] = {}
-
-    def add(self, encoded: bytes) -> None:
-        if (key := hash_bytes(encoded)) in self._seen:
-            return
-        self._seen.add(key)
-        try:
-            certificate = SlotCertificate.decode(encoded)
-            generation = self._roster.find_generation(certificate)
-        except InvalidCertificate:
-            self.ignored.add(key)
-            return
-        team, number = find_team(certificate.slot), certificate.slot.number
-        assert team is not None
-        digest, ballot = certificate.verdict.digest, (generation, certificate.epoch)
-        votes = self._votes[team, number].setdefault(digest, {})
-        votes[ballot] = votes.get(ballot, 0) | certificate.signers
-        if (block := read_block(certificate)) is not None:
-            self._headers[team, number, digest] = block.header
-            self._agendas.setdefault(block.header.root, block.agenda.entries)
-
-    def list_commits(self) -> tuple[dict[bytes, list[_Commit]], int]:
-        """Return the commits by their transfer's id, and the number of those without an agenda."""
-        commits = defaultdict[bytes, list[_Commit]](list)
-        unlisted = 0
-        for (team, number, _), header in sorted(self._headers.items()):
-            judged = self._agendas.get(header.parent.root, ())
-            unlisted += header.verdicts[len(judged) :].count(COMMIT)
-            for entry, verdict in zip(judged, header.verdicts, strict=False):
-                if verdict == COMMIT:
-                    commits[entry.id].append(_Commit(team, number, header.parent.height + 1, entry))
-        return dict(commits), unlisted
-
-    def find_forks(self) -> tuple[list[tuple[str, int, str]], set[bytes]]:
-        """Return each slot with two values, and the keys that signed both in one epoch.
-
-        Honest members may commit to different values in different epochs, once liars forge a lock.
-        """
-        forks = []
-        culprits = set[bytes]()
-        for (team, number), values in self._votes.items():
-            if len(values) > 1:
-                forks.append((team, number, "a fork"))
-            voted: dict[tuple[int, int], int] = defaultdict(int)
-            for ballot, signers in itertools.chain(*(votes.items() for votes in values.values())):
-                keys = self._roster.geneses[ballot[0]].keys
-                culprits.update(keys[agent] for agent in bits(voted[ballot] & signers))
-                voted[ballot] |= signers
-        return forks, culprits
-
-
 class _Audit:
-    """Checks each commit against the transfers that made its inputs."""
+    """Checks each commit against the transfers that made its inputs.
 
-    def __init__(self, roster: SwarmRoster, commits: Mapping[bytes, list[_Commit]]) -> None:
+    `chain_ends` and `breaks` come from `CertifiedBlocks.check_chains`. Within a chain, the audit
+    knows all that a member knew, and refuses whatever would halt that member.
+    """
+
+    def __init__(
+        self,
+        roster: SwarmRoster,
+        commits: Mapping[bytes, list[BlockCommit]],
+        chain_ends: Mapping[str, int],
+        breaks: Mapping[tuple[str, int], str],
+    ) -> None:
         self._roster = roster
+        self._chain_ends = chain_ends
+        self._breaks = breaks
         self._commits = commits
         self.transfers = {name: _describe_commits(own) for name, own in commits.items()}
         self.false = set[bytes]()
         #: The transfers that lack a parent, or the commit by their own team.
         self.orphans = set[bytes]()
         self.children = defaultdict[bytes, list[bytes]](list)
-        self.offences: list[tuple[str, int, str]] = []
+        self.offences = [(*slot, f"a false commit ({cause})") for slot, cause in breaks.items()]
         #: By team and input: the commits that spend it.
         self._spends = defaultdict[tuple[str, bytes], list[tuple[int, bytes]]](list)
 
@@ -212,6 +157,8 @@ class _Audit:
             self.children[parent].append(transfer_id)
         passed = []
         for commit in self._commits[transfer_id]:
+            if (commit.team, commit.slot) in self._breaks:
+                continue
             try:
                 self._check_commit(transfer_id, commit)
             except Refused as refusal:
@@ -243,28 +190,39 @@ class _Audit:
                 doubled.update(valid if len(valid) > 1 else ())
         return doubled
 
-    def _check_commit(self, transfer_id: bytes, commit: _Commit) -> None:
+    def _check_commit(self, transfer_id: bytes, commit: BlockCommit) -> None:
         """Raise `Refused` if the commit is false, as far as the known parents tell."""
         transfer, proofs = decode_entry(commit.entry)
         check_transfer(transfer, commit.team, self._roster)
         if commit.height > transfer.expiry:
             raise Refused(Cause.EXPIRED)
-        spent = []
-        for parent, place in map(split_output_id, transfer.inputs):
-            if parent in self.transfers:
-                maker = self.transfers[parent].transfer
-                if maker is None or place >= len(maker.outputs):
-                    raise Refused(Cause.UNKNOWN_INPUT)
-                if maker.outputs[place].team != commit.team:
-                    raise Refused(Cause.WRONG_TEAM)
-                spent.append(maker.outputs[place])
+        inputs = (self._find_input(output_id, commit, proofs) for output_id in transfer.inputs)
+        spent = list(filter(None, inputs))
         if len(spent) < len(transfer.inputs):
             # The sums are unknown, but a made-up input must not hide the theft of a known one.
             transfer = transfer._replace(outputs=spent)
-        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
+        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id, commit.version)
+
+    def _find_input(self, output_id: bytes, commit: BlockCommit, proofs: Proofs) -> Output | None:
+        """Return the output that a commit spends; None if a gap may hide it. Raises `Refused`."""
+        parent, place = split_output_id(output_id)
+        commits = self._commits.get(parent, ())
+        if not any(made.team == commit.team and made.slot < commit.slot for made in commits):
+            try:
+                proved = find_maker(parent, proofs, commit.team, self._roster, commit.version)
+            except Refused:
+                if commit.slot < self._chain_ends[commit.team]:
+                    raise
+            else:
+                return select_output(proved, place, commit.team)
+        if parent not in self.transfers:
+            return None
+        if (maker := self.transfers[parent].transfer) is None:
+            raise Refused(Cause.UNKNOWN_INPUT)
+        return select_output(maker, place, commit.team)
 
 
-def _describe_commits(commits: list[_Commit]) -> CommittedTransfer:
+def _describe_commits(commits: list[BlockCommit]) -> CommittedTransfer:
     """Return a transfer with its first commit, by its own team if there is one."""
     try:
         transfer = Transfer.decode(commits[0].entry.body)

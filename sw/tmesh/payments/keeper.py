@@ -2,16 +2,19 @@
 
 import contextlib
 import dataclasses
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Broadcast, Send
 from tmesh.consensus.sections import SectionAgent, SectionEffect, SlotCertificate
 from tmesh.consensus.sections.mandate import Mandate
+from tmesh.consensus.wire import Signer
 from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
-from tmesh.fusion.blocks.kind import BlockKind
-from tmesh.payments.forwarding import Forwarder
-from tmesh.payments.logs import LedgerMessage, LogSync, decode_message
+from tmesh.fusion.blocks.report import BlockEvidence
+from tmesh.fusion.blocks.versions import VERSIONS
+from tmesh.fusion.reports import decode_report
+from tmesh.payments.forwarding import FORWARDED, Forwarder
+from tmesh.payments.logs import LogSync, decode_message
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.replica import Replica
@@ -27,6 +30,11 @@ _RECENT_SLOTS = 4
 
 #: A member lists others' entries only while fewer than this many bytes wait in its queue.
 _MAX_GUEST_BYTES = 1 << 15
+
+#: One slot in this many awaits the silent members too, so that none is left out for good.
+ROLL_CALL_SLOTS = 64
+
+_BLOCK_CODES = frozenset(version.code for version in VERSIONS.values())
 
 
 @dataclasses.dataclass(frozen=True)
@@ -71,7 +79,8 @@ class Keeper(Mandate):
     The messages of the keeper go to the neighbours' keepers, and those of the agent to the agents.
 
     With `follows_all`, the member keeps and passes on the blocks and receipts of all teams.
-    Otherwise it keeps its own teams' blocks, and the receipts whose route leads through those.
+    Otherwise it keeps its own teams' blocks, and the receipts on whose routes it lies. None
+    leaves that choice to the rules. Without its `signer`, it cannot send entries to other teams.
 
     Attributes
     ----------
@@ -81,11 +90,20 @@ class Keeper(Mandate):
         The ledgers that it applies: those of its teams, and of the teams that it has left.
     recent
         The last certificates of those ledgers, by slot id.
+    vouches
+        Whether the member's reports may vouch. A host with a judge turns that off by default.
     """
 
     def __init__(
-        self, roster: SwarmRoster, key: bytes, store: LedgerStore, *, follows_all: bool = True
+        self,
+        roster: SwarmRoster,
+        key: bytes,
+        store: LedgerStore,
+        *,
+        follows_all: bool | None = None,
+        signer: Signer | None = None,
     ) -> None:
+        self._rules = VERSIONS[roster.version]
         self.roster = roster
         self.key = key
         self.store = store
@@ -97,8 +115,11 @@ class Keeper(Mandate):
         self.recent: dict[bytes, SlotCertificate] = {}
         self.logs = LogSync(store, roster.prefixes, self._wants_log, self._take_item)
         self.logs.voted.update(LogId(team, team) for team in self.teams)
-        self._follows_all = follows_all
-        self._forwarder = Forwarder(roster, self.teams, follows_all)
+        self.vouches = self._rules.max_vouched > 0
+        if follows_all is None:
+            follows_all = len(roster.teams) <= self._rules.max_followed_teams
+        self.follows_all = follows_all
+        self.forwarder = Forwarder(roster, key, signer, store, follows_all)
         #: By team: the last slot for which the host was asked for beliefs.
         self._reported: dict[str, Slot] = {}
         self._notices: list[Notice] = []
@@ -110,11 +131,23 @@ class Keeper(Mandate):
         return team is None or (team in self.teams and self.replicas[team].admits_slot(slot))
 
     def admits_report(self, slot: Slot, report: bytes) -> bool:
-        return fits_slot(slot, report)
+        return fits_slot(slot, report, self.roster.version)
 
     def find_own_window(self, slot: Slot) -> float | None:
         team = find_team(slot)
         return self.replicas[team].window if team in self.replicas else None
+
+    def skips_silent(self, slot: Slot) -> bool:
+        return self._rules.skips_silent and slot.is_of_ledger
+
+    def awaits_all(self, slot: Slot) -> bool:
+        return self.skips_silent(slot) and slot.number % ROLL_CALL_SLOTS == 0
+
+    def is_incomplete(self, slot: Slot, reports: Mapping[int, bytes]) -> bool:
+        """Tell whether all `reports` only vouch, so that their entry should be on its way."""
+        if not (self.vouches and slot.is_of_ledger and reports):
+            return False
+        return all(report.vouched and not report.entries for report in self.read_reports(reports))
 
     # Blocks
 
@@ -138,6 +171,8 @@ class Keeper(Mandate):
                     agent.forget(slot)
             elif agent is not None and self._is_due(replica, agent, mandate or self):
                 self._reported[team] = slot
+                if self.vouches:
+                    replica.choose_candidates(self._list_heard(agent, slot))
                 self._notices.append(BeliefsWanted(slot, replica.list_valid()))
         self.store.commit()
         notices, self._notices = self._notices, []
@@ -154,6 +189,12 @@ class Keeper(Mandate):
             return []
         self.store.commit()  # a wallet's call must be on disk before its transfer is listed
         return agent.open(slot, replica.build_evidence(beliefs))
+
+    def read_reports(self, reports: Mapping[int, bytes]) -> Iterator[BlockEvidence]:
+        """Decode the reports of a ledger's section, which the agent has checked."""
+        agents = len(self.roster.genesis.keys)
+        for author, report in reports.items():
+            yield decode_report(report, author, agents)[1].reading
 
     def add_certificate(self, certificate: SlotCertificate) -> bool:
         """Log a verified certificate, unless an earlier slot is missing. Tell whether it is new."""
@@ -188,7 +229,7 @@ class Keeper(Mandate):
         if team in self.replicas and (reason := self.replicas[team].halted):
             raise Refused(Cause.HALTED, reason)
         if team not in self.teams:
-            return self._forwarder.add(entry, team)
+            return self.forwarder.add(entry, team)
         self.replicas[team].submit(entry)
         return []
 
@@ -197,7 +238,7 @@ class Keeper(Mandate):
         if team in self.teams:
             self.replicas[team].queue.discard(entry)
         else:
-            self._forwarder.discard(entry)
+            self.forwarder.discard(entry)
 
     def find_receipt(self, transfer_id: bytes) -> Receipt | None:
         """Return a transfer's receipt, if the member knows that it has committed."""
@@ -213,7 +254,9 @@ class Keeper(Mandate):
         """Return the heartbeat, and repeat all that may have been lost. Call it once a second."""
         heartbeat = self.logs.build_heartbeat()
         heartbeats = [] if heartbeat is None else [Broadcast(heartbeat)]
-        return [*heartbeats, *self.logs.repeat_requests(), *self._forwarder.start_period()]
+        left = (team for team in self.replicas if team not in self.teams)
+        forwarded = self.forwarder.start_period(filter(self.store.has_own_coins, left))
+        return [*heartbeats, *self.logs.repeat_requests(), *forwarded]
 
     def announce(self) -> list[Broadcast]:
         """Tell the neighbours of new items at once. Call it a beat after `logs.has_news`."""
@@ -226,10 +269,10 @@ class Keeper(Mandate):
         None marks a point at which the host can do other work.
         """
         kind, fields = decode_message(message)
-        if kind != LedgerMessage.ENTRY:
+        if kind not in FORWARDED:
             yield from self.logs.receive(source, kind, fields)
             return
-        entry, relayed = self._forwarder.receive(source, fields)
+        entry, relayed = self.forwarder.receive(source, kind, fields)
         yield from relayed
         if entry is not None:
             self._list_for_guest(entry)
@@ -248,7 +291,14 @@ class Keeper(Mandate):
         slot = replica.state.slot
         if self._reported.get(replica.state.team) == slot or not mandate.admits_slot(slot):
             return False
-        return replica.needs_block(agent.instances) or mandate.find_inherited(slot) is not None
+        asked = {slot_id for slot_id, instance in agent.instances.items() if instance.is_asked}
+        return replica.needs_block(asked) or mandate.find_inherited(slot) is not None
+
+    def _list_heard(self, agent: SectionAgent, slot: Slot) -> Iterator[SignedTransfer]:
+        """Yield the entries of the reports that the agent already holds for a slot."""
+        if (instance := agent.instances.get(slot.id)) is not None:
+            for report in self.read_reports(instance.section.reports):
+                yield from report.entries
 
     def _apply(self, replica: Replica, certificate: SlotCertificate) -> None:
         team = replica.state.team
@@ -266,9 +316,11 @@ class Keeper(Mandate):
         self._notices.append(SlotApplied(certificate.slot, results))
 
     def _wants_log(self, log: LogId) -> bool:
-        return self._follows_all or any(
-            team in self.replicas for team in self.roster.find_route(*log)
-        )
+        if self.follows_all or log.source in self.replicas or log.target in self.replicas:
+            return True
+        if log.has_blocks:
+            return self.forwarder.is_subscribed(log.source)
+        return self.forwarder.is_carrier(*log)
 
     def _take_item(self, log: LogId, item: bytes) -> None:
         if log.has_blocks:
@@ -303,11 +355,19 @@ class Keeper(Mandate):
         for team in self.teams:
             replica = self.replicas[team]
             is_valid = isinstance(replica.state.check_entry(entry), ValidTransfer)
-            if is_valid and replica.queue.size < _MAX_GUEST_BYTES:
+            has_room = replica.queue.size < _MAX_GUEST_BYTES and entry.size <= MAX_ENTRY_BYTES
+            if is_valid and has_room and replica.halted is None:
                 with contextlib.suppress(Refused):
-                    self.submit(entry, team)
+                    replica.submit(entry, is_guest=True)
 
 
-def fits_slot(slot: Slot, report: bytes) -> bool:
-    """Tell whether a report is a block's exactly if its slot is a ledger's, or is an abstention."""
-    return not report or (report[0] == BlockKind.code) == slot.is_of_ledger
+def fits_slot(slot: Slot, report: bytes, version: int) -> bool:
+    """Tell whether a report may enter a slot, in a generation with a ledger of `version`, or 0.
+
+    A ledger's slots take only blocks of that version, and other slots take no block.
+    """
+    if not report:  # an abstention
+        return True
+    if slot.is_of_ledger:
+        return version > 0 and report[0] == VERSIONS[version].code
+    return report[0] not in _BLOCK_CODES

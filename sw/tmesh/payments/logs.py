@@ -41,7 +41,10 @@ class LedgerMessage(enum.IntEnum):
     HEADS = 0
     WANTED = 1
     ITEMS = 2
-    ENTRY = 3  # of `tmesh.payments.forwarding`
+    # The rest is of `tmesh.payments.forwarding`.
+    ENTRY = 3
+    SIGNED_ENTRY = 4
+    SUBSCRIPTION = 5
 
 
 @dataclasses.dataclass
@@ -120,16 +123,17 @@ class LogSync:
     def repeat_requests(self) -> list[Send]:
         """Give up on all awaited answers, and ask the next neighbours. Call it once a period."""
         self._asked.clear()
-        return [request for log in self._copies for request in self._ask(log)]
+        return [request for log in filter(self._wants, self._copies) for request in self._ask(log)]
 
     def receive(self, source: int, kind: LedgerMessage, fields: list[Any]) -> Iterator[Send | None]:
         """Handle a neighbour's message, and yield the replies. Raises `InvalidInput`.
 
-        None follows each item, so that the host can do other work in between.
+        None follows each head and item, so that the host can do other work in between.
         """
         if kind == LedgerMessage.HEADS:
             for head in fields[:MAX_HEADS]:
                 yield from self._hear_head(source, array("head", head, 4))
+                yield None
         elif kind == LedgerMessage.WANTED:
             yield Send(source, self._build_answer(array("request", fields, 5)))
         else:

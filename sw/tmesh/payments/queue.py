@@ -1,5 +1,6 @@
 """The entries that a member wants to see in a block."""
 
+import itertools
 from collections.abc import Iterator
 
 from tmesh.fusion.blocks.agenda import (
@@ -17,47 +18,54 @@ MAX_QUEUE_BYTES = 1 << 20
 class EntryQueue:
     """A member's entries in the order of their arrival, until a block lists them.
 
+    The entries of *guests*, which other members have forwarded, come after all its own.
     `members` is the size of the team, whose members share each agenda.
     """
 
     def __init__(self, members: int) -> None:
-        self._entries: dict[SignedTransfer, None] = {}
+        self._own: dict[SignedTransfer, None] = {}
+        self._guests: dict[SignedTransfer, None] = {}
         self._bytes = 0
         self._fair_share = MAX_AGENDA_BYTES // members
         #: The bytes that other members left free in the last agenda.
         self._left_free = MAX_AGENDA_BYTES
 
     def __len__(self) -> int:
-        return len(self._entries)
+        return len(self._own) + len(self._guests)
 
     def __iter__(self) -> Iterator[SignedTransfer]:
-        return iter(self._entries)
+        return itertools.chain(self._own, self._guests)
+
+    def __contains__(self, entry: object) -> bool:
+        return entry in self._own or entry in self._guests
 
     @property
     def size(self) -> int:
         """The bytes of the waiting entries."""
         return self._bytes
 
-    def add(self, entry: SignedTransfer) -> None:
+    def add(self, entry: SignedTransfer, *, is_guest: bool = False) -> None:
         """Queue an entry, unless it waits already. Raises `Refused` if there is no room."""
-        if entry in self._entries:
+        if entry in self._own or (is_guest and entry in self._guests):
             return
+        self.discard(entry)  # a guest's entry may become the member's own
         if self._bytes + entry.size > MAX_QUEUE_BYTES:
             raise Refused(Cause.QUEUE_FULL, f"{len(self):,} transfers are waiting")
-        self._entries[entry] = None
+        (self._guests if is_guest else self._own)[entry] = None
         self._bytes += entry.size
 
     def discard(self, entry: SignedTransfer) -> None:
         """Drop an entry, if it waits."""
-        if entry in self._entries:
-            del self._entries[entry]
+        if entry in self:
+            del (self._own if entry in self._own else self._guests)[entry]
             self._bytes -= entry.size
+        assert self._bytes >= 0
 
     def drop_listed(self, agenda: Agenda) -> None:
         """Drop the entries that a block has listed."""
         self._left_free = MAX_AGENDA_BYTES
         for entry in agenda.entries:
-            if entry in self._entries:
+            if entry in self:
                 self.discard(entry)
             else:
                 self._left_free -= entry.size
@@ -70,7 +78,7 @@ class EntryQueue:
         """
         room = min(room, max(self._fair_share, self._left_free))
         selected: list[SignedTransfer] = []
-        for entry in self._entries:
+        for entry in self:
             room -= entry.size
             if selected and (room < 0 or len(selected) == MAX_ENTRIES):
                 break

@@ -17,22 +17,22 @@ from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.fusion import Value
 from tmesh.fusion.blocks.agenda import Agenda, follow_path, hash_bytes, hash_leaf
 from tmesh.fusion.blocks.header import BlockHeader
-from tmesh.fusion.blocks.kind import BlockKind
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
-from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.payments.roster import SwarmRoster, name_slot
 from tmesh.payments.transfers import Transfer
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
+#: First in a receipt: of the old form, and of the form that names its generation.
 DOMAIN = "tmesh receipt 1"
+NAMED_DOMAIN = "tmesh receipt 2"
 
 #: The most bytes of a receipt. Its votes take 64 for each signer.
 MAX_RECEIPT_BYTES = 1 << 20
 
+#: The fields of the old form. The named form adds the generation and the block's version.
 _FIELDS = 10
-
-#: The first bytes of the value of a backed block.
-_BACKED_BLOCK = bytes([BlockKind.code, True])
+_NAMED_FIELDS = _FIELDS + 2
 
 
 class HasGeneses(Protocol):
@@ -55,25 +55,33 @@ class Receipt:
     header: BlockHeader = dataclasses.field(repr=False)
     signers: int = dataclasses.field(repr=False)  #: a bitmask of agents
     signatures: bytes = dataclasses.field(repr=False)
-    place: int  #: of the transfer in the judged agenda
+    place: int  #: of the transfer in its block
     path: bytes = dataclasses.field(repr=False)
     body: bytes = dataclasses.field(repr=False)
     proofs_hash: bytes = dataclasses.field(repr=False)
+    #: The index of the genesis whose members voted, or None if that has version 1.
+    generation: int | None = dataclasses.field(default=None, repr=False)
 
     @classmethod
-    def build(cls, certificate: SlotCertificate, judged: Agenda, place: int) -> Self:
-        """Prove the commit at `place` of the agenda that `certificate` has `judged`."""
-        entry = judged.entries[place]
+    def build(
+        cls, certificate: SlotCertificate, judged: Agenda, place: int, generation: int | None = None
+    ) -> Self:
+        """Prove the commit at `place` of a block. `judged` is the agenda of its parent."""
+        header, listed = certificate.verdict.answer
+        is_marked = place >= header.parent.size
+        agenda, index = (listed, place - header.parent.size) if is_marked else (judged, place)
+        entry = agenda.entries[index]
         return cls(
             number=certificate.slot.number,
             epoch=certificate.epoch,
-            header=certificate.verdict.answer.header,
+            header=header,
             signers=certificate.signers,
             signatures=certificate.signatures,
             place=place,
-            path=judged.build_path(place),
+            path=agenda.build_path(index),
             body=entry.body,
             proofs_hash=hash_bytes(entry.proofs),
+            generation=generation,
         )
 
     @functools.cached_property
@@ -92,19 +100,27 @@ class Receipt:
         return self.header.parent.height + 1
 
     @property
+    def is_marked(self) -> bool:
+        """Whether the block that listed the transfer has also committed it."""
+        return self.place >= self.header.parent.size and self.header.marks != 0
+
+    @property
     def encoded(self) -> bytes:
         """The receipt as deterministic CBOR."""
         block = self.number, self.epoch, self.header.encode(), packed(self.signers), self.signatures
-        return cbor2.dumps([DOMAIN, *block, self.place, self.path, self.body, self.proofs_hash])
+        fields = [*block, self.place, self.path, self.body, self.proofs_hash]
+        if self.generation is None:
+            return cbor2.dumps([DOMAIN, *fields])
+        return cbor2.dumps([NAMED_DOMAIN, *fields, self.generation, self.header.version])
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
         """Parse a receipt. Raises `InvalidCertificate` for malformed or non-canonical bytes."""
         try:
-            fields = loaded(data, MAX_RECEIPT_BYTES, _FIELDS + 1)
-            check_version(fields, DOMAIN)
-            receipt = cls._read_fields(array("receipt", fields, _FIELDS))
-            Transfer.decode(receipt.body)
+            fields = loaded(data, MAX_RECEIPT_BYTES, _NAMED_FIELDS + 1)
+            check_version(fields, DOMAIN, NAMED_DOMAIN)
+            receipt = cls._read_fields(array("receipt", fields))
+            _ = receipt.transfer  # that checks the body
             if receipt.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except InvalidInput as error:
@@ -112,32 +128,53 @@ class Receipt:
         return receipt
 
     def verify(self, swarm: HasGeneses) -> None:
-        """Check that a quorum of the transfer's team has committed it, in any generation.
+        """Check that a quorum of the transfer's team has committed it, in a generation of `swarm`.
 
         Raises `InvalidCertificate` otherwise, and `NotSupported` if the swarm has no ledger.
         """
+        self.find_generation(swarm)
+
+    def find_generation(self, swarm: HasGeneses) -> int:
+        """Do the checks of `verify`, and return the index of the genesis whose members voted."""
         roster = swarm if isinstance(swarm, SwarmRoster) else SwarmRoster(swarm.geneses)
-        judged = self.header.parent
-        leaf = hash_leaf(self.id, self.proofs_hash)
+        self._check_commit()
+        return roster.check_votes(self.certificate, roster.list_certifiers(self.generation))
+
+    @property
+    def certificate(self) -> SlotCertificate:
+        """The block's votes. The value has the header alone, which gives the whole one's digest."""
+        version = VERSIONS[self.header.version]
+        encoded = bytes([version.code, True]) + self.header.encode()
+        value = Value(encoded, version.kind, backed=True, contested=False, answer=None)
+        slot, topic = name_slot(self.transfer.team, self.number), Topic(Form.COMMIT, self.epoch)
+        return SlotCertificate(slot, topic, value, self.signers, self.signatures)
+
+    def _check_commit(self) -> None:
+        """Raise `InvalidCertificate` unless the header commits this transfer."""
+        header, place = self.header, self.place
+        root, size = header.parent.root, header.parent.size
+        if self.is_marked:
+            root, size, place = header.root, header.size, place - size
         try:
-            root = follow_path(leaf, self.place, judged.size, self.path)
+            reached = follow_path(hash_leaf(self.id, self.proofs_hash), place, size, self.path)
         except InvalidInput as error:
             raise InvalidCertificate(f"receipt: {error}") from None
-        if root != judged.root:
+        if reached != root:
             raise InvalidCertificate("receipt: its block has not judged this transfer")
-        if self.header.verdicts[self.place] != COMMIT:
+        if self.place not in header.list_commits():
             raise InvalidCertificate("receipt: the transfer's verdict is no commit")
-        # The header alone has the digest of the whole value.
-        value = Value(_BACKED_BLOCK + self.header.encode(), BlockKind.name, True, False, None)
-        slot = name_slot(self.transfer.team, self.number)
-        topic = Topic(Form.COMMIT, self.epoch)
-        roster.find_generation(SlotCertificate(slot, topic, value, self.signers, self.signatures))
 
     @classmethod
-    def _read_fields(cls, fields: Sequence[object]) -> Self:
-        domain, slot, epoch, header, signers, signatures, place, path, body, proofs_hash = fields
-        if domain != DOMAIN:
+    def _read_fields(cls, fields: list[object]) -> Self:
+        generation, version = None, 1
+        if fields[:1] == [NAMED_DOMAIN]:
+            *fields, named, stated = array("receipt", fields, _NAMED_FIELDS)
+            generation = number("generation", named)
+            version = number("version", stated, min(VERSIONS), max(VERSIONS) + 1)
+        domain, *fields = array("receipt", fields, _FIELDS)
+        if domain not in (DOMAIN, NAMED_DOMAIN):
             raise InvalidInput(f"it is of {shown(domain)}, not of {DOMAIN!r}")
+        slot, epoch, header, signers, signatures, place, path, body, proofs_hash = fields
         signers = unpacked("signers", signers)
         signatures = octets("signatures", signatures)
         if len(signatures) != BLS_SIGNATURE_BYTES:
@@ -145,13 +182,14 @@ class Receipt:
         return cls(
             number=number("number", slot),
             epoch=number("epoch", epoch, least=1),
-            header=BlockHeader.read(Reader(octets("header", header))),
+            header=BlockHeader.read(Reader(octets("header", header)), version),
             signers=signers,
             signatures=signatures,
             place=number("place", place),
             path=octets("path", path),
             body=octets("transfer", body),
             proofs_hash=octets("the proofs' hash", proofs_hash, DIGEST_BYTES),
+            generation=generation,
         )
 
 

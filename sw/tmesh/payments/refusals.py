@@ -41,6 +41,12 @@ class Cause(enum.StrEnum):
         return _MEANINGS[self]
 
     @property
+    def is_invalid(self) -> bool:
+        """Whether a block has found the entry invalid, as all members do."""
+        causes = list(Cause)
+        return causes.index(self) < causes.index(Cause.RIVAL)
+
+    @property
     def is_permanent(self) -> bool:
         """Whether the transfer's own fields are at fault, so that no other proofs could help."""
         return self in (Cause.UNKNOWN_TEAM, Cause.REPEATED_INPUT)

@@ -1,17 +1,19 @@
 """A member's part in one team's ledger: when it reports, what, and in which slots it votes."""
 
-from collections.abc import Container, Sequence
+import itertools
+from collections.abc import Container, Iterable, Sequence
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.fusion import MAX_REPORT_BYTES
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.fusion.blocks.kind import BlockEvidence, measure_question
+from tmesh.fusion.blocks.report import BlockEvidence, measure_question
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.payments.queue import EntryQueue
 from tmesh.payments.roster import SwarmRoster, name_slot
 from tmesh.payments.state import BrokenBlock, TeamState, TransferResult, read_block
 from tmesh.payments.store import TeamStore
-from tmesh.payments.validity import ValidTransfer, group_rivals
+from tmesh.payments.validity import ValidTransfer, number_claims
 
 #: The window stops doubling at about a thousand times Δ.
 _MAX_DOUBLINGS = 10
@@ -29,7 +31,9 @@ class Replica:
         self.queue = EntryQueue(roster.teams[team].size)
         self.halted: str | None = None
         self._delta = roster.genesis.sections.delta
+        self._version = roster.version
         self._wanted_height = 0
+        self._candidates: dict[SignedTransfer, ValidTransfer] = {}
 
     def admits_slot(self, slot: Slot) -> bool:
         """Tell whether the agent may work on a slot of this ledger.
@@ -47,33 +51,58 @@ class Replica:
         """
         return self._delta * 2.0 ** min(self.state.voids, _MAX_DOUBLINGS)
 
-    def needs_block(self, open_slots: Container[bytes]) -> bool:
+    def needs_block(self, asked_slots: Container[bytes]) -> bool:
         """Tell whether the member has a reason to report. An idle ledger makes no block.
 
-        `open_slots` has the ids of the slots that other members have asked for.
+        `asked_slots` has the ids of the slots that other members have asked for.
         """
         state = self.state
-        if self.queue or state.agenda.entries or state.tip.height < self._wanted_height:
+        if self.queue or state.waiting or state.tip.height < self._wanted_height:
             return True
         following = name_slot(state.team, state.slot.number + 1)
-        return state.slot.id in open_slots or following.id in open_slots
+        return state.slot.id in asked_slots or following.id in asked_slots
+
+    def choose_candidates(self, heard: Iterable[SignedTransfer]) -> None:
+        """Choose the new entries that the next report may vouch for: some `heard`, and own ones.
+
+        No candidate shares a claim with another, or with a valid entry of the agenda.
+        """
+        self._candidates = {}
+        most = VERSIONS[self._version].max_vouched
+        entries: dict[SignedTransfer, None] = {}
+        for entry in itertools.chain(heard, self.queue):
+            entries[entry] = None
+            if len(entries) > most:  # the rest needs the next block anyway
+                return
+        claimed = {claim for valid in self.list_valid() for claim in valid.claims}
+        for entry in entries:
+            valid = self.state.check_new(entry)
+            if isinstance(valid, ValidTransfer) and claimed.isdisjoint(valid.claims):
+                claimed.update(valid.claims)
+                self._candidates[entry] = valid
 
     def list_valid(self) -> list[ValidTransfer]:
-        """Return the transfers of the agenda that need the member's belief."""
-        return [valid for valid in self.state.check_agenda() if isinstance(valid, ValidTransfer)]
+        """Return the transfers that need the member's belief: the agenda's, then the candidates."""
+        checked = [*self.state.check_agenda(), *self._candidates.values()]
+        return [valid for valid in checked if isinstance(valid, ValidTransfer)]
 
     def build_evidence(self, beliefs: Sequence[float]) -> BlockEvidence:
         """Return the member's report for the next slot, with its `beliefs` in `list_valid`."""
-        checked = self.state.check_agenda()
+        tip, checked = self.state.tip, self.state.check_agenda()
+        claims = number_claims(checked, self._version)
+        assert len(beliefs) == sum(map(bool, claims)) + len(self._candidates)
         stated = iter(beliefs)
-        padded = [next(stated) if isinstance(valid, ValidTransfer) else 0.0 for valid in checked]
-        entries = self.queue.select_entries(MAX_REPORT_BYTES - measure_question(self.state.tip))
-        return BlockEvidence(self.state.tip, group_rivals(checked), padded, entries)
+        padded = [next(stated) if own else 0.0 for own in claims]
+        vouched = tuple(entry.leaf for entry in self._candidates if next(stated) == 1)
+        assert len(vouched) <= VERSIONS[self._version].max_vouched
+        room = MAX_REPORT_BYTES - measure_question(tip, claims, self._version)
+        entries = self.queue.select_entries(room)
+        return BlockEvidence(tip, claims, padded, entries, vouched, self._version)
 
-    def submit(self, entry: SignedTransfer) -> None:
+    def submit(self, entry: SignedTransfer, *, is_guest: bool = False) -> None:
         """Have a block judge an entry. Raises `Refused` if the queue has no room."""
-        if entry not in self.state.agenda.entries:
-            self.queue.add(entry)
+        if entry not in self.state.waiting:
+            self.queue.add(entry, is_guest=is_guest)
 
     def demand_height(self, height: int) -> None:
         """Make blocks until the ledger has this height, so that a transfer expires."""
@@ -81,6 +110,7 @@ class Replica:
 
     def apply(self, certificate: SlotCertificate) -> list[TransferResult]:
         """Apply the next slot, and return its verdicts. A broken block halts the ledger."""
+        self._candidates = {}
         try:
             results = self.state.apply(certificate)
         except BrokenBlock as error:

@@ -3,15 +3,22 @@
 import functools
 import reprlib
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from tmesh.consensus.finality.slot import LEDGER_SUFFIX, Deciders, Slot
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.wire.bitmasks import bits
+from tmesh.fusion import Value
+from tmesh.fusion.blocks.versions import VERSIONS
+from tmesh.payments.routes import RouteMap
 from tmesh.support.errors import InvalidCertificate, NotSupported
 
-NO_LEDGER = "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger` proposes one"
+NO_LEDGER = (
+    "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger-version 2` proposes one"
+)
+
+_VERSIONS_BY_KIND = {version.kind: number for number, version in VERSIONS.items()}
 
 
 class SwarmRoster:
@@ -26,6 +33,10 @@ class SwarmRoster:
         self.genesis = geneses[-1]
         if not self.genesis.has_ledger:
             raise NotSupported(NO_LEDGER)
+        #: The version of the rules by which the present members report.
+        self.version = self.genesis.ledger_version
+        #: The indices of the geneses with the ledger, the newest first.
+        self.generations = [n for n in reversed(range(len(geneses))) if geneses[n].has_ledger]
         #: Owners' signatures cover this id, so they outlast a change of members.
         self.swarm_id = geneses[0].id
         #: The present members of each ledger, by prefix. Prefixes never change.
@@ -34,12 +45,18 @@ class SwarmRoster:
         } or self.genesis.deciders
         #: Messages name a team by its place in this list.
         self.prefixes = sorted(self.teams)
-        self._routes: dict[str, dict[str, list[str]]] = {}
+        members = {team: self.teams[team].members for team in self.prefixes}
+        self.routes = RouteMap(members, self.genesis.neighbours if self.genesis.links else ())
 
     def list_teams(self, key: bytes, *, ever: bool = False) -> list[str]:
         """List the teams of the member with a public key: now, or `ever` since the ledger began."""
         geneses = self._memberships if ever else self._memberships[-1:]
         return sorted({team for teams in geneses for team in teams.get(key, ())})
+
+    def find_agent(self, key: bytes) -> int | None:
+        """Return the agent number of a public key, or None unless it is a present member's."""
+        keys = self.genesis.keys
+        return next((agent for agent in range(len(keys)) if keys[agent] == key), None)
 
     def describe_teams(self) -> str:
         """Tell a user which prefixes there are."""
@@ -47,29 +64,42 @@ class SwarmRoster:
             return "this swarm has no teams"
         return f"the teams are {reprlib.repr(self.prefixes)[1:-1]}"
 
-    def find_route(self, source: str, target: str) -> list[str]:
-        """Return a shortest chain of teams that share members, or just the two ends without one."""
-        if source not in self._routes:
-            routes = self._routes[source] = {source: [source]}
-            for team in (frontier := [source]):
-                for other in self.prefixes:
-                    if other not in routes and self.teams[team].members & self.teams[other].members:
-                        routes[other] = [*routes[team], other]
-                        frontier.append(other)
-        return self._routes[source].get(target, [source, target])
-
     def find_generation(self, certificate: SlotCertificate) -> int:
         """Return the index of the genesis whose members certified a block.
 
-        Raises `InvalidCertificate` if none did. A genesis without the rule `ledger` does not count,
-        since any one of its members could have had a ledger's slot decided.
+        Raises `InvalidCertificate` if none did.
         """
-        team = find_team(certificate.slot)
-        if team in self.teams:
-            for generation, genesis in reversed(list(enumerate(self.geneses))):
-                if genesis.has_ledger and _has_certified(genesis, certificate):
-                    return generation
+        return self.check_votes(certificate, self.generations)
+
+    def check_votes(self, certificate: SlotCertificate, generations: Iterable[int]) -> int:
+        """Return the first of `generations` that certified a block. Raises `InvalidCertificate`.
+
+        No generation certifies a block of a later version than its own. So a genesis without the
+        rule `ledger` never counts: any one of its members could have had a ledger's slot decided.
+        """
+        version = find_version(certificate.verdict) or 1
+        for generation in generations if find_team(certificate.slot) in self.teams else ():
+            genesis = self.geneses[generation]
+            if genesis.ledger_version >= version and _has_certified(genesis, certificate):
+                return generation
         raise InvalidCertificate("no quorum of its team has signed the block")
+
+    def name_generation(self, certificate: SlotCertificate) -> int | None:
+        """Return the generation that a verified block's receipts name, or None for the old form."""
+        if not VERSIONS[self.version].names_generations:
+            return None
+        is_only = len(self.generations) == 1
+        generation = self.generations[0] if is_only else self.find_generation(certificate)
+        return generation if self._is_named(generation) else None
+
+    def list_certifiers(self, named: int | None) -> list[int]:
+        """List the generations that may have certified a receipt, from the one that it names."""
+        if named is None:
+            return [generation for generation in self.generations if not self._is_named(generation)]
+        return [named] if named in self.generations and self._is_named(named) else []
+
+    def _is_named(self, generation: int) -> bool:
+        return VERSIONS[self.geneses[generation].ledger_version].names_generations
 
     @functools.cached_property
     def _memberships(self) -> list[dict[bytes, list[str]]]:
@@ -94,6 +124,11 @@ def find_team(slot: Slot) -> str | None:
     if not slot.is_of_ledger:
         return None
     return slot.resource.removesuffix(LEDGER_SUFFIX).decode(errors="surrogateescape")
+
+
+def find_version(value: Value) -> int | None:
+    """Return the version of a block's rules, or None for a value of another kind."""
+    return _VERSIONS_BY_KIND.get(value.kind)
 
 
 def _has_certified(genesis: Genesis, certificate: SlotCertificate) -> bool:

@@ -1,20 +1,20 @@
 """One team's ledger: a function of its certificates, applied in the order of their slots."""
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.fusion.blocks.agenda import Agenda, SignedTransfer
-from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockKind, LedgerBlock
+from tmesh.fusion.blocks.header import BlockHeader, Tip
+from tmesh.fusion.blocks.kind import LedgerBlock
 from tmesh.fusion.transactions.stages import COMMIT, UNDECIDED, Verdict
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
-from tmesh.payments.roster import SwarmRoster, name_slot
+from tmesh.payments.roster import SwarmRoster, find_version, name_slot
 from tmesh.payments.store import BlockChanges, TeamStore
 from tmesh.payments.transfers import Coin, Transfer, name_outputs
-from tmesh.payments.validity import Validator, ValidTransfer, group_rivals
+from tmesh.payments.validity import Validator, ValidTransfer, number_claims
 from tmesh.support.errors import InvalidInput
 
 
@@ -53,7 +53,9 @@ class TeamState:
     slot
         The first slot without an applied certificate.
     tip, agenda
-        The last backed block, and the entries that the next one must judge.
+        The last backed block, and the entries that it lists.
+    waiting
+        Those of the entries that the next block must judge, since the last has not marked them.
     voids
         The number of void slots since that block.
     """
@@ -61,31 +63,52 @@ class TeamState:
     def __init__(self, roster: SwarmRoster, team: str, store: TeamStore) -> None:
         self.team = team
         self.store = store
+        self._roster = roster
         self._validator = Validator(roster, team, store)
         self.slot = name_slot(team, store.count_applied())
         self.tip = Tip()
         self.agenda = Agenda()
+        self.waiting = frozenset[SignedTransfer]()
         self.voids = self.slot.number
-        self._checked: list[ValidTransfer | Cause] | None = None
+        self._header = BlockHeader()
+        #: By version: the checks of the agenda. A block may be of an older one than the reports.
+        self._checked: dict[int, list[ValidTransfer | Cause]] = {}
+        #: The checks of new entries in this slot. The member may have to apply their commits.
+        self._new: dict[SignedTransfer, ValidTransfer | Cause] = {}
         if (number := store.find_backed(self.slot.number)) is not None:
             self._move_tip(self.load_certificate(number))
             self.voids = self.slot.number - number - 1
 
-    def check_entry(self, entry: SignedTransfer) -> ValidTransfer | Cause:
-        """Return an entry's transfer if the next block may commit it, and else the cause."""
+    def check_entry(self, entry: SignedTransfer, version: int = 0) -> ValidTransfer | Cause:
+        """Return an entry's transfer if the next block may commit it, and else the cause.
+
+        `version` is that of the block, by default that of the present members.
+        """
+        version = version or self._roster.version
         try:
-            return self._validator.check_entry(entry, self.tip.height + 1)
+            return self._validator.check_entry(entry, self.tip.height + 1, version)
         except Refused as refusal:
             return refusal.cause
 
-    def check_agenda(self) -> list[ValidTransfer | Cause]:
-        """Return the result of `check_entry` for each entry that waits for its verdict."""
-        if self._checked is None:
-            self._checked = [self.check_entry(entry) for entry in self.agenda.entries]
-        return self._checked
+    def check_agenda(self, version: int = 0) -> list[ValidTransfer | Cause]:
+        """Return the result of `check_entry` for each entry of the agenda."""
+        version = version or self._roster.version
+        if version not in self._checked:
+            marks = self._header.marks
+            self._checked[version] = [
+                Cause.ALREADY_COMMITTED if marks >> place & 1 else self.check_entry(entry, version)
+                for place, entry in enumerate(self.agenda.entries)
+            ]
+        return self._checked[version]
+
+    def check_new(self, entry: SignedTransfer) -> ValidTransfer | Cause:
+        """Return the result of `check_entry` for an entry that the next block may mark."""
+        if entry not in self._new:
+            self._new[entry] = self.check_entry(entry)
+        return self._new[entry]
 
     def apply(self, certificate: SlotCertificate) -> list[TransferResult]:
-        """Apply the verified certificate of `slot`, and return its verdicts on the agenda.
+        """Apply the verified certificate of `slot`, and return its verdicts.
 
         Any value but a backed block is *void*: it spends the slot, and the agenda waits. Raises
         `BrokenBlock` if the block breaks a rule, and then changes nothing.
@@ -97,9 +120,11 @@ class TeamState:
             self.voids += 1
         else:
             self.store.write_slot(self.slot.number, self._list_changes(block))
-            results = self._list_results(certificate, block.header.verdicts)
+            results = self._list_results(certificate)
             self._move_tip(certificate)
         self.slot = name_slot(self.team, self.slot.number + 1)
+        self._new.clear()
+        assert self.tip.height + self.voids <= self.slot.number, "a slot has at most one block"
         return results
 
     def find_receipt(self, transfer_id: bytes) -> Receipt | None:
@@ -107,10 +132,13 @@ class TeamState:
         if (commit := self.store.find_commit(transfer_id)) is None:
             return None
         number, place = commit
-        listing = self.store.find_backed(number)
-        assert listing is not None, "the first block judges nothing"
-        judged = self.load_certificate(listing).verdict.answer.agenda
-        return Receipt.build(self.load_certificate(number), judged, place)
+        certificate = self.load_certificate(number)
+        judged = Agenda()
+        if place < certificate.verdict.answer.header.parent.size:
+            listing = self.store.find_backed(number)
+            assert listing is not None, "the first block judges nothing"
+            judged = self.load_certificate(listing).verdict.answer.agenda
+        return Receipt.build(certificate, judged, place, self._roster.name_generation(certificate))
 
     def has_failed(self, transfer: Transfer) -> bool:
         """Tell whether a transfer can never commit, since it has expired or lost an input."""
@@ -125,16 +153,22 @@ class TeamState:
 
     def _list_changes(self, block: LedgerBlock) -> BlockChanges:
         """Check a block's commits once more, and list their effects. Raises `BrokenBlock`."""
-        if block.header.parent != self.tip:
-            raise BrokenBlock(f"slot {self.slot.number} does not continue the last block")
+        header = block.header
+        if offence := find_break(header, self.tip, self._header.version):
+            raise BrokenBlock(f"slot {self.slot.number} {offence}")
+        assert len(header.verdicts) == len(self.agenda.entries), "the tip fixes their number"
+        assert not header.marks or header.version == self._roster.version, "see `check_new`"
+        checked = self.check_agenda(header.version)
         commits: list[tuple[bytes, int]] = []
         spent: list[bytes] = []
         imported: list[bytes] = []
         made: list[Coin] = []
         claimed = set[bytes]()
-        for place, valid in enumerate(self.check_agenda()):
-            if block.header.verdicts[place] != COMMIT:
-                continue
+        for place in header.list_commits():
+            if place < len(checked):
+                valid = checked[place]
+            else:
+                valid = self.check_new(block.agenda.entries[place - len(checked)])
             if isinstance(valid, Cause):
                 raise BrokenBlock(f"slot {self.slot.number} commits an invalid entry: {valid}")
             if not claimed.isdisjoint(valid.claims):
@@ -145,39 +179,66 @@ class TeamState:
             imported += valid.imported
             coins = name_outputs(valid.id, valid.transfer.outputs)
             made += [coin for coin in coins if coin.output.team == self.team]
+        assert len({*spent, *imported}) == len(spent) + len(imported), "no output is spent twice"
         return BlockChanges(commits, spent, imported, made)
 
-    def _list_results(
-        self, certificate: SlotCertificate, verdicts: Sequence[int]
-    ) -> list[TransferResult]:
-        checked = self.check_agenda()
-        groups = group_rivals(checked)
+    def _list_results(self, certificate: SlotCertificate) -> list[TransferResult]:
+        """List the verdicts on the waiting entries, and then the commits of the marked ones."""
+        header, listed = certificate.verdict.answer
+        entries = self.agenda.entries + listed.entries
+        commits = header.list_commits()
+        generation = self._roster.name_generation(certificate) if commits else None
+        height = self.tip.height + 1
+        results = {
+            place: TransferResult(entries[place], height, cause, None)
+            for place, cause in self._explain_refusals(header)
+        }
+        for place in commits:
+            assert place not in results, "an entry has one verdict"
+            receipt = Receipt.build(certificate, self.agenda, place, generation)
+            results[place] = TransferResult(entries[place], height, None, receipt)
+        return [results[place] for place in sorted(results)]
+
+    def _explain_refusals(self, header: BlockHeader) -> Iterator[tuple[int, Cause]]:
+        """Yield the place of each waiting entry that a block does not commit, and the cause."""
+        if header.verdicts.count(COMMIT) == len(self.waiting) == len(header.verdicts):
+            return
+        checked = self.check_agenda(header.version)
+        claims = number_claims(checked, header.version)
         taken = set[int]()
-        results = []
-        for place, entry in enumerate(self.agenda.entries):
-            cause, receipt = None, None
-            if isinstance(valid := checked[place], Cause):
-                cause = valid
-            elif verdicts[place] == COMMIT:
-                receipt = Receipt.build(certificate, self.agenda, place)
-                taken.add(groups[place])
-            elif groups[place] in taken:
-                cause = Cause.RIVAL
+        for place, (valid, verdict) in enumerate(zip(checked, header.verdicts, strict=True)):
+            if verdict == COMMIT:
+                taken.update(claims[place])
+            elif isinstance(valid, Cause):
+                if not self._header.marks >> place & 1:
+                    yield place, valid
+            elif not taken.isdisjoint(claims[place]):
+                yield place, Cause.RIVAL
             else:
-                cause = Cause.UNDECIDED if verdicts[place] == UNDECIDED else Cause.DISBELIEVED
-            results.append(TransferResult(entry, self.tip.height + 1, cause, receipt))
-        return results
+                yield place, Cause.UNDECIDED if verdict == UNDECIDED else Cause.DISBELIEVED
 
     def _move_tip(self, certificate: SlotCertificate) -> None:
-        header, self.agenda = certificate.verdict.answer
-        self.tip = Tip(
-            header.parent.height + 1, certificate.verdict.digest, header.root, header.size
-        )
+        self._header, self.agenda = certificate.verdict.answer
+        self.tip = build_tip(self._header, certificate.verdict.digest)
+        entries, marks = enumerate(self.agenda.entries), self._header.marks
+        self.waiting = frozenset(entry for place, entry in entries if not marks >> place & 1)
         self.voids = 0
-        self._checked = None
+        self._checked = {}
 
 
 def read_block(certificate: SlotCertificate) -> LedgerBlock | None:
     """Return the backed block that a certificate holds, or None if its slot is void."""
     value = certificate.verdict
-    return value.answer if value.kind == BlockKind.name and value.backed else None
+    return value.answer if find_version(value) and value.backed else None
+
+
+def build_tip(header: BlockHeader, digest: bytes) -> Tip:
+    """Return the tip of a ledger whose last block has this `header` and this `digest`."""
+    return Tip(header.parent.height + 1, digest, header.root, header.size)
+
+
+def find_break(header: BlockHeader, tip: Tip, last_version: int) -> str | None:
+    """Say why a block cannot follow the block `tip` of `last_version`, or return None if it can."""
+    if header.parent != tip:
+        return "does not continue the last block"
+    return "goes back to an older version" if header.version < last_version else None

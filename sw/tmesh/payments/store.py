@@ -100,5 +100,11 @@ class LedgerStore(LogStore, Protocol):
     def list_own_coins(self, issuer: bytes, asset: str) -> Iterator[Coin]:
         """Yield the member's own coins of one asset, the largest first."""
 
+    def has_own_coins(self, team: str) -> bool:
+        """Tell whether a team keeps any of the member's own coins."""
+
+    def count_start(self) -> int:
+        """Return a number that exceeds all earlier results, once it is committed."""
+
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""

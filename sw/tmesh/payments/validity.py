@@ -8,8 +8,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from tmesh.consensus.wire.curve import is_weak
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.fusion.blocks.kind import INVALID
+from tmesh.fusion.blocks.report import Claims
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.roster import SwarmRoster
@@ -40,8 +42,8 @@ class Validator:
         self._team = team
         self._store = store
 
-    def check_entry(self, entry: SignedTransfer, height: int) -> ValidTransfer:
-        """Raise `Refused` unless the block at `height` may commit `entry`."""
+    def check_entry(self, entry: SignedTransfer, height: int, version: int) -> ValidTransfer:
+        """Raise `Refused` unless a block of this `height` and `version` may commit `entry`."""
         transfer, proofs = decode_entry(entry)
         transfer_id = entry.id
         check_transfer(transfer, self._team, self._roster)
@@ -53,10 +55,11 @@ class Validator:
             raise Refused(Cause.EXPIRED)
         spent, imported = [], []
         for output_id, output in zip(transfer.inputs, unspent, strict=True):
-            spent.append(output or self._import_output(output_id, proofs.receipts))
             if output is None:
+                output = self._import_output(output_id, proofs, version)
                 imported.append(output_id)
-        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
+            spent.append(output)
+        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id, version)
         return ValidTransfer(transfer_id, transfer, spent, imported)
 
     def is_spent(self, output_id: bytes) -> bool:
@@ -67,24 +70,49 @@ class Validator:
         is_made_here = self._store.find_commit(maker) is not None
         return is_made_here and self._store.find_output(output_id) is None
 
-    def _import_output(self, output_id: bytes, receipts: Sequence[bytes]) -> Output:
-        """Return an output of another team's transfer, whose commit one of `receipts` proves."""
+    def _import_output(self, output_id: bytes, proofs: Proofs, version: int) -> Output:
+        """Return an output of another team's transfer, whose commit a receipt proves."""
         if self.is_spent(output_id):
             raise Refused(Cause.SPENT_INPUT)
-        maker, place = split_output_id(output_id)
-        try:
-            receipt = next((r for r in map(Receipt.decode, receipts) if r.id == maker), None)
-            # This team's own commits are in its history. No receipt may add to them.
-            if receipt is None or receipt.transfer.team == self._team:
-                raise Refused(Cause.UNKNOWN_INPUT)
-            receipt.verify(self._roster)
-        except InvalidInput:
-            raise Refused(Cause.FALSE_RECEIPT) from None
-        if place >= len(receipt.transfer.outputs):
+        maker_id, place = split_output_id(output_id)
+        maker = find_maker(maker_id, proofs, self._team, self._roster, version)
+        return select_output(maker, place, self._team)
+
+
+def find_maker(
+    maker_id: bytes, proofs: Proofs, team: str, roster: SwarmRoster, version: int
+) -> Transfer:
+    """Return a transfer that a receipt among the `proofs` shows another team to have committed.
+
+    Raises `Refused` if none does.
+    """
+    try:
+        receipts = (_decode_receipt(encoded, version) for encoded in proofs.receipts)
+        receipt = next((receipt for receipt in receipts if receipt.id == maker_id), None)
+        # This team's own commits are in its history. No receipt may add to them.
+        if receipt is None or receipt.transfer.team == team:
             raise Refused(Cause.UNKNOWN_INPUT)
-        if receipt.transfer.outputs[place].team != self._team:
-            raise Refused(Cause.WRONG_TEAM)
-        return receipt.transfer.outputs[place]
+        receipt.verify(roster)
+    except InvalidInput:
+        raise Refused(Cause.FALSE_RECEIPT) from None
+    return receipt.transfer
+
+
+def select_output(maker: Transfer, place: int, team: str) -> Output:
+    """Return an output of the transfer `maker`. Raises `Refused` unless `team` keeps it."""
+    if place >= len(maker.outputs):
+        raise Refused(Cause.UNKNOWN_INPUT)
+    if maker.outputs[place].team != team:
+        raise Refused(Cause.WRONG_TEAM)
+    return maker.outputs[place]
+
+
+def _decode_receipt(encoded: bytes, version: int) -> Receipt:
+    receipt = Receipt.decode(encoded)
+    # A member on release 0.12.0 cannot read the named form, and all members must judge alike.
+    if receipt.generation is not None and not VERSIONS[version].names_generations:
+        raise InvalidInput("receipt: it is of a later version than the block")
+    return receipt
 
 
 def decode_entry(entry: SignedTransfer) -> tuple[Transfer, Proofs]:
@@ -106,7 +134,12 @@ def check_transfer(transfer: Transfer, team: str, roster: SwarmRoster) -> None:
 
 
 def check_signers(
-    transfer_id: bytes, transfer: Transfer, spent: Sequence[Output], proofs: Proofs, swarm_id: bytes
+    transfer_id: bytes,
+    transfer: Transfer,
+    spent: Sequence[Output],
+    proofs: Proofs,
+    swarm_id: bytes,
+    version: int,
 ) -> None:
     """Raise `Refused` unless all owners have signed, and each issuer whose asset's sum changes."""
     surplus: dict[tuple[bytes, str], int] = defaultdict(int)
@@ -120,16 +153,27 @@ def check_signers(
         raise Refused(Cause.UNSIGNED)
     if not issuers <= proofs.signatures.keys():
         raise Refused(Cause.UNBALANCED)
-    if not all(proofs.has_signed(key, swarm_id, transfer_id) for key in owners | issuers):
-        raise Refused(Cause.FALSE_SIGNATURE)
+    for key in owners | issuers:
+        is_barred = VERSIONS[version].refuses_weak_keys and is_weak(key)
+        if is_barred or not proofs.has_signed(key, swarm_id, transfer_id):
+            raise Refused(Cause.FALSE_SIGNATURE)
 
 
-def group_rivals(checked: Sequence[ValidTransfer | Cause]) -> list[int]:
-    """Return each entry's group: 1 + the place of the first entry that shared claims join it to.
+def number_claims(checked: Sequence[ValidTransfer | Cause], version: int) -> Claims:
+    """Return the numbers that each entry shares with its rivals. A `Cause` gets none."""
+    numbers: dict[bytes, int] = {}
+    claims = [
+        tuple([numbers.setdefault(claim, len(numbers)) for claim in valid.claims])
+        if isinstance(valid, ValidTransfer)
+        else ()
+        for valid in checked
+    ]
+    return claims if VERSIONS[version].numbers_claims else _group_rivals(claims)
 
-    An entry that has a cause instead of a transfer gets `INVALID`.
-    """
-    parents = list(range(len(checked)))
+
+def _group_rivals(claims: Claims) -> Claims:
+    """Give each valid entry one number: 1 + the place of the first that claims join it to."""
+    parents = list(range(len(claims)))
 
     def find_first(place: int) -> int:
         while parents[place] != place:
@@ -137,13 +181,10 @@ def group_rivals(checked: Sequence[ValidTransfer | Cause]) -> list[int]:
             place = parents[place]
         return place
 
-    claimants: dict[bytes, int] = {}
-    for place, valid in enumerate(checked):
-        for claim in valid.claims if isinstance(valid, ValidTransfer) else ():
+    claimants: dict[int, int] = {}
+    for place, own in enumerate(claims):
+        for claim in own:
             if (rival := claimants.setdefault(claim, place)) != place:
                 first, second = sorted((find_first(rival), find_first(place)))
                 parents[second] = first
-    return [
-        1 + find_first(place) if isinstance(valid, ValidTransfer) else INVALID
-        for place, valid in enumerate(checked)
-    ]
+    return [(1 + find_first(place),) if own else () for place, own in enumerate(claims)]

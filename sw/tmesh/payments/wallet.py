@@ -121,7 +121,7 @@ class Wallet:
         teams = roster.list_teams(order.payee)
         if target is None:
             target = min(
-                teams, key=lambda team: len(roster.find_route(source, team)), default=source
+                teams, key=lambda team: len(roster.routes.find_chain(source, team)), default=source
             )
         elif target not in roster.teams:
             raise Refused(Cause.UNKNOWN_TEAM, f"it is {target!r}, and {roster.describe_teams()}")

@@ -6,7 +6,7 @@ import cbor2
 
 from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
 from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockEvidence
+from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.payments import Output, Transfer
 from tmesh.payments.logs import LedgerMessage
 from tmesh.payments.transfers import Proofs
@@ -116,14 +116,14 @@ class Market:
             entries += [SignedTransfer(rng.randbytes(size), b"") for _ in range(room // size)]
         false = true._replace(entries=tuple(entries))
         if "false beliefs" in told:
-            false = false._replace(beliefs=[rng.choice([0, 0.5, 1]) for _ in true.groups])
+            false = false._replace(beliefs=[rng.choice([0, 0.5, 1]) for _ in true.claims])
         return self._falsify_question(false) if "false question" in told else false
 
     def _falsify_question(self, report):
-        count = len(report.groups)
+        count = len(report.claims)
         questions = [
-            report._replace(groups=range(1, count + 1), beliefs=count * [1]),
-            report._replace(groups=count * [0]),
+            report._replace(claims=[(1 + n,) for n in range(count)], beliefs=count * [1]),
+            report._replace(claims=count * [()]),
             report._replace(tip=report.tip._replace(height=report.tip.height + 1)),
             BlockEvidence(Tip(), [], [], report.entries),
         ]

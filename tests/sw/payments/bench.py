@@ -14,6 +14,7 @@ from tmesh.fusion import KINDS, Value, collapse, encode_evidence
 from tmesh.fusion.blocks.agenda import Agenda
 from tmesh.fusion.blocks.header import BlockHeader
 from tmesh.fusion.blocks.kind import LedgerBlock
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Output, Transfer
 from tmesh.payments.keeper import Keeper, SlotApplied
@@ -42,6 +43,8 @@ def make_genesis(keys=KEYS[:4], teams=None, *, previous=b"", scheme=None, ledger
 
 GENESIS = make_genesis()
 TEAM_GENESIS = make_genesis(KEYS[:13], TEAMS)
+SECOND_GENESIS = make_genesis(ledger=2)
+SECOND_TEAM_GENESIS = make_genesis(KEYS[:13], TEAMS, ledger=2)
 
 
 def certify(genesis, slot, value, voters=None, form=Form.COMMIT):
@@ -55,11 +58,12 @@ def certify(genesis, slot, value, voters=None, form=Form.COMMIT):
     return SlotCertificate.assemble(slot, topic, value, signed, genesis.keys.votes)
 
 
-def make_block(parent, verdicts, entries=()):
-    """Return a backed block with any verdicts, as only a captured team could."""
+def make_block(parent, verdicts, entries=(), marks=0, version=1):
+    """Return a backed block with any verdicts and marks, as only a captured team could."""
     agenda = Agenda(tuple(entries))
-    header = BlockHeader(parent, tuple(verdicts), agenda.root, len(entries))
-    return Value.from_answer(KINDS["block"], LedgerBlock(header, agenda), backed=True)
+    header = BlockHeader(parent, tuple(verdicts), agenda.root, len(entries), marks, version)
+    kind = KINDS[VERSIONS[version].kind]
+    return Value.from_answer(kind, LedgerBlock(header, agenda), backed=True)
 
 
 def credit(amount, owner=ALICE, team=""):
@@ -73,7 +77,9 @@ class Bench:
         self.roster = SwarmRoster(geneses or [GENESIS])
         self.store = LedgerFile(None, me)
         weakref.finalize(self, self.store.close)
-        self.keeper = Keeper(self.roster, me, self.store, follows_all=follows_all)
+        self.signer = self.roster.genesis.find_signer(SECRETS[me])
+        self._options = {"follows_all": follows_all, "signer": self.signer}
+        self.keeper = Keeper(self.roster, me, self.store, **self._options)
         self.team = self.keeper.teams[0]
         self.notices = []
         self._nonces = itertools.count()
@@ -87,7 +93,7 @@ class Bench:
         return self.replica.state
 
     def restart(self):
-        self.keeper = Keeper(self.roster, self.keeper.key, self.store)
+        self.keeper = Keeper(self.roster, self.keeper.key, self.store, **self._options)
         self.advance()
 
     def sign(self, coins=(), outputs=(), keys=(ALICE,), receipts=(), **fields):
@@ -111,10 +117,13 @@ class Bench:
         self.keeper.add_certificate(certify(self.roster.genesis, self.state.slot, value))
         return self.advance()
 
-    def decide(self, entries=(), beliefs=None):
+    def decide(self, entries=(), beliefs=None, vouches=False):
         """Fuse a block that lists `entries`, in which four witnesses have equal `beliefs`."""
+        entries = tuple(entries)
+        if vouches:
+            self.replica.choose_candidates(entries)
         evidence = self.replica.build_evidence(beliefs or [1] * len(self.replica.list_valid()))
-        report = encode_evidence(evidence._replace(entries=tuple(entries)), 0)
+        report = encode_evidence(evidence._replace(entries=entries), 0)
         device = open_device("model", "ecpix5-tensor")
         return self.apply(collapse(dict.fromkeys(range(4), report), 4, 1, device).verdict)
 

@@ -66,7 +66,8 @@ class LedgerSwarm(Swarm):
     def restart_agent(self, number):
         host = self.hosts[number]
         key = self.genesis.keys[number % self.size]
-        host.keeper = Keeper(self.roster, key, host.disk.open(key), follows_all=host.follows_all)
+        options = {"follows_all": host.follows_all, "signer": self.signers[number % self.size]}
+        host.keeper = Keeper(self.roster, key, host.disk.open(key), **options)
         host.agent = self.make_ledger_agent(number)
         self.plan_step(number)
         self.call(number, "start")

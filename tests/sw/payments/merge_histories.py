@@ -3,6 +3,7 @@
 import copy
 import dataclasses
 import functools
+import itertools
 import random
 from collections import defaultdict
 from typing import NamedTuple
@@ -24,12 +25,15 @@ THIEF = KEYS[26]
 #: A flaw that shows in the entry alone.
 OBVIOUS = frozenset()
 
+#: The tricks of a captured team that lie in no entry.
+CHAIN_TRICKS = ("fork", "false parent", "older version")
+
 #: The kinds of entries. A liar can list tricks in an honest team too, which then aborts them.
 FAIR = ("issue", "pay", "pay", "pay", "pay", "burn")
 TRICKS = (
     *("double spend", "replay", "stripped replay", "smear", "mint", "unsigned issue", "theft"),
     *("forgery", "phantom", "hidden theft", "foreign coin", "wrong place", "repeated input"),
-    *("expired", "unknown team", "stateless", "malformed"),
+    *("expired", "unknown team", "stateless", "malformed", "no receipt", "false receipt"),
 )
 
 
@@ -43,12 +47,16 @@ class Plan:
     coins: tuple = ()
     #: For each flaw: the ids of the parents that an auditor needs in order to see it.
     flaws: tuple = ()
+    #: The blocks whose true receipts the entry holds, by the ids of their transfers.
+    proved: dict = dataclasses.field(default_factory=dict)
 
 
 class Commit(NamedTuple):
     plan: Plan
     team: str
     height: int
+    slot: int
+    is_marked: bool
 
 
 class Block(NamedTuple):
@@ -62,6 +70,8 @@ class Block(NamedTuple):
     listed: tuple
     judged: tuple
     commits: tuple
+    #: The digest that it names as its parent's, or None if it is void.
+    parent: bytes | None
 
 
 @dataclasses.dataclass
@@ -77,10 +87,11 @@ class Branch:
 
 
 @functools.cache
-def list_geneses():
+def list_geneses(first_rule, second_rule):
     """Return a genesis, and a second one that replaces two members and renumbers all."""
-    first = make_genesis(KEYS[:13], TEAMS)
-    return first, make_genesis([*KEYS[2:13], *KEYS[13:15]], TEAMS, previous=first.id)
+    first = make_genesis(KEYS[:13], TEAMS, ledger=first_rule)
+    members = [*KEYS[2:13], *KEYS[13:15]]
+    return first, make_genesis(members, TEAMS, previous=first.id, ledger=second_rule)
 
 
 class RandomHistory:
@@ -89,12 +100,13 @@ class RandomHistory:
     def __init__(self, seed, *, steps=None, captured=None, loss=None, tricks=None):
         self.rng = rng = random.Random(seed)
         self.teams = list(TEAMS)[: rng.randint(2, len(TEAMS))]
-        self.geneses = list_geneses()[: rng.choice([1, 2])]
+        rules = [(2, 2), (True, True), (True, 2)][seed % 3]
+        self.geneses = list_geneses(*rules)[: rng.choice([1, 2])]
         self.roster = SwarmRoster(self.geneses)
         count = rng.choice([0, 1, 1, 1, 1, 2, 2])
         self.captured = set(rng.sample(self.teams, count) if captured is None else captured)
         # Few kinds in one history, so that one offence does not cover for a missed one.
-        self.tricks = tricks or rng.sample([*TRICKS, *["fork"] * 4], rng.choice([1, 1, 2, 5]))
+        self.tricks = tricks or rng.sample([*TRICKS, *CHAIN_TRICKS * 2], rng.choice([1, 1, 2, 5]))
         self.liars = {
             genesis.keys[agent]
             for genesis in self.geneses
@@ -108,6 +120,9 @@ class RandomHistory:
         self._coins = []
         self._plans = []
         self._receipts = {}
+        self._makers = {}
+        #: The plan of each listed entry.
+        self.plans = {}
         self._votes = defaultdict(dict)
         steps = steps or rng.randint(15, 60)
         for step in range(steps):
@@ -127,7 +142,7 @@ class RandomHistory:
         if branch.team in self.captured and "fork" in self.tricks and rng.random() < 0.2:
             self._branches.append(copy.copy(branch))
         if rng.random() < 0.1:
-            self._certify(branch, VOID, (), (), ())
+            self._certify(branch, VOID, (), (), (), None)
         else:
             self._add_block(branch)
         if rng.random() < 0.1:
@@ -135,37 +150,59 @@ class RandomHistory:
         branch.slot += 1
 
     def _add_block(self, branch):
-        height = branch.tip.height + 1
-        verdicts = [self._judge(branch, plan, height) for plan in branch.agenda]
-        places = [place for place, verdict in enumerate(verdicts) if verdict == COMMIT]
-        commits = tuple(Commit(branch.agenda[place], branch.team, height) for place in places)
-        plans = tuple(
-            filter(None, (self._make_plan(branch) for _ in range(self.rng.randint(0, 4))))
+        rng, height = self.rng, branch.tip.height + 1
+        version, parent = self.geneses[self._generation].ledger_version, branch.tip
+        if branch.team in self.captured and rng.random() < 0.2:
+            if "older version" in self.tricks:
+                version = 1
+            if "false parent" in self.tricks:
+                parent = parent._replace(digest=rng.randbytes(32))
+        plans = tuple(filter(None, (self._make_plan(branch) for _ in range(rng.randint(0, 4)))))
+        verdicts = [self._judge(branch, plan, height, version) for plan in branch.agenda]
+        marked = [
+            version == 2
+            and rng.random() < 0.5
+            and self._judge(branch, plan, height, version) == COMMIT
+            for plan in plans
+        ]
+        is_committed = [*(verdict == COMMIT for verdict in verdicts), *marked]
+        places = dict(itertools.compress(enumerate(branch.agenda + plans), is_committed))
+        commits = tuple(
+            Commit(plan, branch.team, height, branch.slot, place >= len(verdicts))
+            for place, plan in places.items()
         )
         listed, judged = (tuple(plan.entry for plan in each) for each in (plans, branch.agenda))
-        value = make_block(branch.tip, verdicts, listed)
-        certificate = self._certify(branch, value, listed, judged, commits)
-        for place in places:
-            plan = branch.agenda[place]
+        marks = sum(is_marked << place for place, is_marked in enumerate(marked))
+        value = make_block(parent, verdicts, listed, marks, version)
+        certificate = self._certify(branch, value, listed, judged, commits, parent.digest)
+        is_named = self.geneses[self._generation].ledger_version == 2
+        for place, plan in places.items():
             if plan.transfer and plan.transfer.team == branch.team:
-                receipt = Receipt.build(certificate, Agenda(judged), place)
+                generation = self._generation if is_named else None
+                receipt = Receipt.build(certificate, Agenda(judged), place, generation)
                 if self._receipts.setdefault(plan.entry.id, receipt) is receipt:
+                    self._makers[plan.entry.id] = self.blocks[-1]
                     self._coins += plan.transfer.list_coins()
+        self.plans |= {plan.entry: plan for plan in plans}
         self._plans += [plan for plan in branch.agenda if plan.kind in FAIR]
         branch.tip = Tip(height, value.digest, Agenda(listed).root, len(listed))
         branch.agenda = plans
 
-    def _judge(self, branch, plan, height):
+    def _judge(self, branch, plan, height, version):
         if self.rng.random() < 0.1:
             return self.rng.choice([ABORT, UNDECIDED])
         claims = {plan.entry.id, *(coin.id for coin in plan.coins)}
         is_fair = plan.kind in FAIR and height <= plan.transfer.expiry and not claims & branch.used
+        if version == 1 and any(
+            self._receipts[name].generation is not None for name in plan.proved
+        ):
+            return ABORT  # such a block cannot read the receipt
         if is_fair or (branch.team in self.captured and plan.kind not in FAIR):
             branch.used |= claims
             return COMMIT
         return ABORT
 
-    def _certify(self, branch, value, listed, judged, commits):
+    def _certify(self, branch, value, listed, judged, commits, parent):
         """Certify a value once or twice. An honest member signs only one value in each epoch."""
         genesis = self.geneses[self._generation]
         members = [genesis.keys[agent] for agent in bits(genesis.deciders[branch.team].members)]
@@ -186,7 +223,7 @@ class RandomHistory:
             certificate = self._sign(branch, Topic(Form.COMMIT, epoch), value, voters)
             ballot = self._generation, epoch
             block = certificate, branch.team, branch.slot, ballot, voters, listed, judged, commits
-            self.blocks.append(Block(*block))
+            self.blocks.append(Block(*block, parent))
         return certificate
 
     def _sign(self, branch, topic, value, voters):
@@ -228,9 +265,11 @@ class RandomHistory:
         if kind in ("issue", "unsigned issue") or not unspent:
             return self._plan_issue(team, is_signed=kind != "unsigned issue")
         owned = [coin for coin in own if coin.output.owner]
+        imports = [coin for coin in unspent if self._makers[coin.id[:-1]].team != team]
         choices = {
             "double spend": [coin for coin in own if coin.id in branch.used],
             "foreign coin": [coin for coin in self._coins if coin.output.team != team],
+            **dict.fromkeys(("no receipt", "false receipt"), imports),
             **dict.fromkeys(("theft", "hidden theft", "forgery"), owned),
         }.get(kind, unspent[-6:])
         if not choices:
@@ -238,7 +277,9 @@ class RandomHistory:
         coins = [rng.choice(choices)]
         if kind in ("pay", "fork", "double spend", "mint"):
             coins += rng.sample(unspent, min(len(unspent), rng.choice([0, 0, 1, 2])))
-        return self._plan_spend("pay" if kind == "fork" else kind, branch, [*dict.fromkeys(coins)])
+        return self._plan_spend(
+            "pay" if kind in CHAIN_TRICKS else kind, branch, [*dict.fromkeys(coins)]
+        )
 
     def _plan_issue(self, team, is_signed):
         issuer = self.rng.choice(ISSUERS)
@@ -261,7 +302,7 @@ class RandomHistory:
         flaws = (parents,)
         phantom = Coin(rng.randbytes(32) + b"\0", first.output)
         match kind:
-            case "pay" | "double spend":
+            case "pay" | "double spend" | "no receipt" | "false receipt":
                 flaws = ()
             case "burn":
                 outputs = outputs[1:]
@@ -294,11 +335,17 @@ class RandomHistory:
                 fields["team"] = "nowhere"
                 flaws = (OBVIOUS,)
         transfer = Transfer([coin.id for coin in coins], outputs, **fields)
-        receipts = [self._receipts[parent] for parent in sorted(parents)]
-        foreign = [receipt.encoded for receipt in receipts if receipt.transfer.team != team]
+        makers = {parent: self._makers[parent] for parent in sorted(parents)}
+        proved = {parent: block for parent, block in makers.items() if block.team != team}
+        receipts = [self._receipts[parent] for parent in proved if kind != "no receipt"]
+        if kind == "false receipt":
+            receipts = [dataclasses.replace(receipt, epoch=99) for receipt in receipts]
+        if kind in ("no receipt", "false receipt"):
+            proved = {}
+        foreign = [receipt.encoded for receipt in receipts]
         swarm_id = bytes(32) if kind == "forgery" else self.roster.swarm_id
         entry = transfer.sign(swarm_id, [SECRETS[key] for key in keys], foreign)
-        return Plan(kind, entry, transfer, tuple(coins), flaws)
+        return Plan(kind, entry, transfer, tuple(coins), flaws, proved)
 
     def _copy_plan(self, kind, team):
         """List an earlier entry again: one of this team, or one of another team as a smear."""
@@ -313,7 +360,7 @@ class RandomHistory:
         if sum(amounts) != sum(output.amount for output in plan.transfer.outputs):
             flaws.append(frozenset(coin.id[:-1] for coin in plan.coins))
         entry = plan.transfer.sign(self.roster.swarm_id)
-        return dataclasses.replace(plan, entry=entry, flaws=tuple(flaws))
+        return dataclasses.replace(plan, entry=entry, flaws=tuple(flaws), proved={})
 
     def _split(self, output, team):
         """Share an amount among one or two owners, who may be nobody or in another team."""

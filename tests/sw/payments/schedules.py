@@ -17,7 +17,7 @@ from collections import Counter
 from tests.sw.consensus.sections.schedules import draw_sparse_links
 from tmesh.consensus.seam import Broadcast, Persist, SetTimer
 from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockEvidence
+from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.payments import Transfer
 from tmesh.payments.keeper import ReceiptArrived, SlotApplied, TeamCaptured
 from tmesh.payments.logs import LedgerMessage, encode_message

@@ -7,10 +7,10 @@ from collections import Counter
 import pytest
 
 from tests.sw.payments.bench import Bench
-from tests.sw.payments.merge_histories import FAIR, TRICKS, RandomHistory
+from tests.sw.payments.merge_histories import CHAIN_TRICKS, FAIR, TRICKS, RandomHistory
 from tests.sw.payments.merge_oracle import Findings, predict_findings
 from tmesh.payments.history import merge_certificates
-from tmesh.payments.state import TeamState
+from tmesh.payments.state import BrokenBlock, TeamState
 
 HISTORIES = 1000
 BATCH = 40
@@ -51,27 +51,38 @@ def test_the_oracle_agrees_and_no_honest_team_or_member_is_named(first):
     assert seen.keys() >= {"sound", "pruned", "unfounded", "captured", "unlisted"}
 
 
-@pytest.mark.parametrize("trick", [*TRICKS, "fork"])
+@pytest.mark.parametrize("trick", [*TRICKS, *CHAIN_TRICKS])
 def test_each_trick_alone_exposes_its_team(trick):
-    """The exception is a made-up input, which looks like one from a lost block."""
     options = {"steps": 70, "captured": ["a"], "tricks": [trick]}
-    whole = check_merge(RandomHistory(0, loss=0, **options))
-    if trick == "phantom":
-        assert whole.unfounded
-    else:
-        assert list(whole.captured) == ["a"]
+    assert list(check_merge(RandomHistory(0, loss=0, **options)).captured) == ["a"]
     check_merge(RandomHistory(0, loss=0.2, **options))
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_a_real_member_accepts_each_block_of_the_teams_that_count_as_honest(seed):
-    history = RandomHistory(seed, captured=["a"], tricks=[*TRICKS, "fork"])
-    for team in history.teams[1:]:
+def list_halting_teams(history):
+    """Apply the first certificate of each slot as a real member does."""
+    for team in history.teams:
         bench = Bench(*history.geneses, me=history.geneses[-1].keys[0])
         state = TeamState(history.roster, team, bench.store.open_team(team))
-        for block in history.blocks:
-            if block.team == team and block.slot == state.slot.number:
-                state.apply(block.certificate)
+        try:
+            for block in history.kept:
+                if block.team == team and block.slot == state.slot.number:
+                    state.apply(block.certificate)
+        except BrokenBlock:
+            yield team
+
+
+@pytest.mark.slow
+@pytest.mark.long_cases(first=range(BATCH, HISTORIES, BATCH))
+@pytest.mark.parametrize("first", range(0, HISTORIES, BATCH))
+def test_the_merge_names_each_team_that_halts_a_real_member(first):
+    halts = 0
+    for seed in range(first, first + BATCH):
+        history = RandomHistory(seed)
+        halting = set(list_halting_teams(history))
+        named = merge_certificates(history.list_certificates(), history.roster).captured
+        assert halting <= named.keys() <= history.captured, f"seed {seed}"
+        halts += len(halting)
+    assert halts
 
 
 @pytest.mark.parametrize("seed", range(4))

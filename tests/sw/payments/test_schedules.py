@@ -22,17 +22,16 @@ def return_always(result):
     return lambda *_: result
 
 
-def check_only_owners(transfer_id, transfer, spent, proofs, swarm_id):
-    CHECK_SIGNERS(transfer_id, transfer._replace(outputs=spent), spent, proofs, swarm_id)
+def check_only_owners(transfer_id, transfer, spent, proofs, *rest):
+    CHECK_SIGNERS(transfer_id, transfer._replace(outputs=spent), spent, proofs, *rest)
 
 
 def ignore_others(replica, open_slots):
     return bool(replica.queue or replica.state.agenda.entries)
 
 
-def ignore_groups(core, groups, beliefs, faults):
-    alone = [group and 1 + place for place, group in enumerate(groups)]
-    return JUDGE_AGENDA(core, alone, beliefs, faults)
+def ignore_groups(claims, outcomes):
+    return RESOLVE_RIVALS([(place,) for place in range(len(claims))], outcomes)
 
 
 def forget_imports(tables, number, changes):
@@ -42,7 +41,7 @@ def forget_imports(tables, number, changes):
 
 
 CHECK_SIGNERS = validity.check_signers
-JUDGE_AGENDA = kind.judge_agenda
+RESOLVE_RIVALS = kind.resolve_rivals
 WRITE_SLOT = _TeamTables.write_slot
 OWN_ID_ONLY = property(lambda valid: [valid.id])
 
@@ -52,8 +51,8 @@ BUGS = {
     "rule 2: no report on request": (Replica, "needs_block", ignore_others, "starved"),
     "rule 3: any signature counts": (Proofs, "has_signed", return_always(True), "theft|question"),
     "rule 3: no balance": (validity, "check_signers", check_only_owners, "mint"),
-    "rule 5: rivals share no group": (ValidTransfer, "claims", OWN_ID_ONLY, "double|question"),
-    "rule 5: all rivals commit": (kind, "judge_agenda", ignore_groups, "double spend"),
+    "rule 5: rivals share no group": (ValidTransfer, "claims", OWN_ID_ONLY, "spent twice|question"),
+    "rule 5: all rivals commit": (kind, "resolve_rivals", ignore_groups, "double spend"),
     "rule 8: imports are forgotten": (_TeamTables, "write_slot", forget_imports, "double spend"),
     "rule 8: any receipt counts": (Receipt, "verify", return_always(None), "mint"),
     "receipts are not served": (Keeper, "_add_receipt", return_always(False), "arrived|starved"),
@@ -71,5 +70,5 @@ def test_adversarial_schedules_keep_every_promise():
 def test_the_oracle_catches_a_planted_bug(bug, monkeypatch):
     owner, name, replacement, complaint = BUGS[bug]
     monkeypatch.setattr(owner, name, replacement)
-    with pytest.raises(Violation, match=complaint):
+    with pytest.raises((Violation, AssertionError), match=complaint):
         run_schedules(40)

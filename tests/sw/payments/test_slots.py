@@ -8,7 +8,7 @@ from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import MAX_REPORT_BYTES, Value, encode_evidence
 from tmesh.fusion.blocks.agenda import MAX_ENTRIES, MAX_ENTRY_BYTES
 from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockEvidence
+from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.payments import Cause, Output, Refused, SignedTransfer
 from tmesh.payments.keeper import BeliefsWanted, TeamCaptured

@@ -185,7 +185,7 @@ def test_a_chain_of_shared_inputs_makes_one_group():
     first, second, third = bench.issue_coins(*3 * [credit(1)])
     inputs = [[first], [third], [second], [first, second], [first, first]]
     bench.decide(bench.sign(coins, [credit(len(coins), BOB)]) for coins in inputs)
-    assert bench.replica.build_evidence(4 * [1]).groups == [1, 2, 1, 1, 0]
+    assert bench.replica.build_evidence(4 * [1]).claims == [(1,), (2,), (1,), (1,), ()]
 
 
 def test_a_refused_rival_locks_no_output():

@@ -19,6 +19,20 @@ _ROOT = pow(2, (P - 1) // 4, P)  # of −1
 Point = tuple[int, int, int, int]
 _NEUTRAL: Point = (0, 1, 1, 0)
 
+#: The points of order 1, 2, 4 and 8 have these y. Those of order 8 solve dy⁴ + 2y² = 1.
+_EIGHTH_Y = 0x7A03AC9277FDC74EC6CC392CFA53202A0F67100D760B3CBA4FD84D3D706A17C7
+_SMALL_ORDER_YS = frozenset((1, P - 1, 0, _EIGHTH_Y, P - _EIGHTH_Y))
+
+
+def is_weak(key: bytes) -> bool:
+    """Tell whether a key has a small order, or a y that is not reduced. It takes a microsecond.
+
+    Libraries disagree on signatures by such keys. The only other keys with a second encoding have
+    x = 0, and thus a small order.
+    """
+    y = int.from_bytes(key, "little") & (1 << 255) - 1
+    return y >= P or y in _SMALL_ORDER_YS
+
 
 @lru_cache(maxsize=1 << 14)
 def flaw(key: bytes) -> str | None:

@@ -35,6 +35,11 @@ class SignedTransfer(NamedTuple):
         return hash_bytes(self.body)
 
     @property
+    def leaf(self) -> bytes:
+        """The hash that names the entry with its proofs."""
+        return hash_leaf(hash_bytes(self.body), hash_bytes(self.proofs))
+
+    @property
     def size(self) -> int:
         """The bytes that the entry takes in an agenda."""
         return ENTRY_OVERHEAD + len(self.body) + len(self.proofs)
@@ -45,6 +50,11 @@ class Agenda:
     """The entries of one block, in order."""
 
     entries: tuple[SignedTransfer, ...] = ()
+
+    @functools.cached_property
+    def leaves(self) -> list[bytes]:
+        """The leaf of each entry."""
+        return [entry.leaf for entry in self.entries]
 
     @property
     def root(self) -> bytes:
@@ -58,8 +68,7 @@ class Agenda:
 
     @functools.cached_property
     def _levels(self) -> list[list[bytes]]:
-        leaves = [hash_leaf(entry.id, hash_bytes(entry.proofs)) for entry in self.entries]
-        levels = [leaves or [NO_HASH]]
+        levels = [[*self.leaves] or [NO_HASH]]
         while len(level := levels[-1]) > 1:
             if len(level) % 2:
                 level.append(NO_HASH)

@@ -4,8 +4,9 @@ import struct
 from typing import NamedTuple, Self
 
 from tmesh.fusion.blocks.agenda import MAX_ENTRIES, NO_HASH
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
-from tmesh.fusion.transactions.stages import VERDICTS
+from tmesh.fusion.transactions.stages import COMMIT, VERDICTS
 from tmesh.support.errors import InvalidInput
 
 _TIP = struct.Struct(">Q32s32sH")
@@ -37,22 +38,35 @@ class Tip(NamedTuple):
 
 
 class BlockHeader(NamedTuple):
-    """The verdicts on the agenda of the block `parent`, and the root of the next agenda."""
+    """The verdicts on the agenda of the block `parent`, and the root of the next agenda.
+
+    A block's *places* count through the agenda that it judges, and then through the next one.
+    """
 
     parent: Tip = Tip()
     verdicts: tuple[int, ...] = ()  #: indices into `VERDICTS`
     root: bytes = NO_HASH
     size: int = 0
+    marks: int = 0  #: the bitmask of the next agenda's entries that this block commits at once
+    version: int = 1  #: of the rules by which the block judges
+
+    def list_commits(self) -> list[int]:
+        """Return the places of the entries that the block commits."""
+        places = [place for place, verdict in enumerate(self.verdicts) if verdict == COMMIT]
+        marked = (place for place in range(self.marks.bit_length()) if self.marks >> place & 1)
+        return places + [self.parent.size + place for place in marked]
 
     def encode(self) -> bytes:
         """Encode the header, with four verdicts in a byte, the first in its lowest bits."""
         shifted = (verdict << _VERDICT_BITS * place for place, verdict in enumerate(self.verdicts))
         verdicts = sum(shifted).to_bytes(_measure_verdicts(self.parent.size), "little")
-        return self.parent.encode() + verdicts + self.root + self.size.to_bytes(_COUNT_BYTES)
+        size = self.size.to_bytes(_COUNT_BYTES)
+        marks = self.marks.to_bytes(_measure_marks(self.size, self.version), "little")
+        return self.parent.encode() + verdicts + self.root + size + marks
 
     @classmethod
-    def read(cls, reader: Reader) -> Self:
-        """Read the output of `encode`."""
+    def read(cls, reader: Reader, version: int = 1) -> Self:
+        """Read the output of `encode`, which does not hold the `version`."""
         parent = Tip.read(reader)
         field = reader.read_bytes("the verdicts", _measure_verdicts(parent.size))
         packed = int.from_bytes(field, "little")
@@ -61,7 +75,12 @@ class BlockHeader(NamedTuple):
         if len(VERDICTS) in verdicts or packed >> shifts.stop:
             raise InvalidInput("the verdicts are malformed")
         root = reader.read_bytes("the root", DIGEST_BYTES)
-        return cls(parent, verdicts, root, read_count(reader))
+        size = read_count(reader)
+        field = reader.read_bytes("the marks", _measure_marks(size, version))
+        marks = int.from_bytes(field, "little")
+        if marks >> size:
+            raise InvalidInput("a mark lies beyond the agenda")
+        return cls(parent, verdicts, root, size, marks, version)
 
 
 def read_count(reader: Reader) -> int:
@@ -69,10 +88,15 @@ def read_count(reader: Reader) -> int:
     return reader.read_unsigned("the number of entries", _COUNT_BYTES, 0, MAX_ENTRIES)
 
 
-def measure_header(encoded: bytes) -> int:
+def measure_header(encoded: bytes, version: int = 1) -> int:
     """Return the length of the header with which `encoded` starts, without checking any field."""
     judged = int.from_bytes(encoded[_TIP.size - _COUNT_BYTES : _TIP.size])
-    return _TIP.size + _measure_verdicts(judged) + DIGEST_BYTES + _COUNT_BYTES
+    end = _TIP.size + _measure_verdicts(judged) + DIGEST_BYTES + _COUNT_BYTES
+    return end + _measure_marks(int.from_bytes(encoded[end - _COUNT_BYTES : end]), version)
+
+
+def _measure_marks(count: int, version: int) -> int:
+    return (count + 7) // 8 if VERSIONS[version].max_vouched else 0
 
 
 def _measure_verdicts(count: int) -> int:

@@ -2,49 +2,31 @@
 
 Validity is no belief. It is part of the *question*, which 2f + 1 witnesses must state alike, so an
 honest member stands behind it. Only valid entries reach the four stages.
+
+From version 2 on, a block also commits those new entries at once that enough witnesses vouch for.
 """
 
-from collections.abc import Collection, Sequence
-from typing import NamedTuple
+from collections.abc import Collection, Iterator, Sequence
+from typing import ClassVar, NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import FloatArray
-from tmesh.fusion.blocks.agenda import (
-    Agenda,
-    SignedTransfer,
-    encode_entries,
-    fill_agenda,
-    read_entries,
-)
-from tmesh.fusion.blocks.header import BlockHeader, Tip, measure_header, read_count
+from tmesh.fusion.blocks.agenda import Agenda, encode_entries, fill_agenda, read_entries
+from tmesh.fusion.blocks.header import BlockHeader, Tip, measure_header
+from tmesh.fusion.blocks.report import BlockEvidence, Claims
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
-from tmesh.fusion.transactions.kind import CERTAIN, TransactionKind
+from tmesh.fusion.transactions.kind import TransactionKind
 from tmesh.fusion.transactions.stages import ABORT, COMMIT, run_batch
 from tmesh.support.errors import InvalidInput
-
-#: The group of all invalid entries.
-INVALID = 0
 
 #: The stages take less time for this many beliefs than the check of one agenda's signatures.
 _BRIEF_BELIEFS = 1024
 
-_GROUP = np.dtype(">u2")
-_BELIEF_BYTES = 3
-_BELIEF_WEIGHTS = 256 ** np.arange(_BELIEF_BYTES)[::-1]
-
-
-class BlockEvidence(NamedTuple):
-    """A member's view of the agenda of `tip`, and the `entries` that it wants in the next one."""
-
-    tip: Tip
-    #: For each entry of the agenda: `INVALID`, or a number that it shares with its rivals.
-    groups: Sequence[int]
-    #: For each entry of the agenda: the probability that it should commit.
-    beliefs: Sequence[float] | FloatArray
-    entries: tuple[SignedTransfer, ...] = ()
+#: The beliefs of all witnesses in one entry.
+Row = tuple[float, ...]
 
 
 class LedgerBlock(NamedTuple):
@@ -57,43 +39,41 @@ class LedgerBlock(NamedTuple):
 class BlockKind(Kind[BlockEvidence, BlockEvidence, LedgerBlock]):
     """Decides a ledger's block. Without 2f + 1 witnesses of one question, the block is void."""
 
-    name = "block"
-    code = 131
+    version: ClassVar[int] = 1
+    name = VERSIONS[version].kind
+    code = VERSIONS[version].code
     evidence_type = BlockEvidence
     opcodes = TransactionKind.opcodes
     needs_tensor_engine = True
     is_internal = True
 
+    def accepts(self, evidence: object) -> bool:
+        return isinstance(evidence, BlockEvidence) and evidence.version == self.version
+
     def encode_report(self, evidence: BlockEvidence, author: int) -> bytes:
-        rounded = np.rint(np.asarray(evidence.beliefs, float) * CERTAIN).astype(np.int64)
-        digits = (rounded[:, None] // _BELIEF_WEIGHTS % 256).astype(np.uint8)
-        question = evidence.tip.encode() + np.array(evidence.groups, _GROUP).tobytes()
-        entries = len(evidence.entries).to_bytes(2) + encode_entries(evidence.entries)
-        return question + digits.tobytes() + entries
+        return evidence.encode()
 
     def read_report(self, reader: Reader) -> Report[BlockEvidence]:
-        tip = Tip.read(reader)
-        groups = reader.read_bytes("the groups", _GROUP.itemsize * tip.size)
-        digits = np.frombuffer(reader.read_bytes("the beliefs", _BELIEF_BYTES * tip.size), np.uint8)
-        beliefs = digits.reshape(-1, _BELIEF_BYTES) @ _BELIEF_WEIGHTS / CERTAIN
-        if beliefs.max(initial=0) > 1:
-            raise InvalidInput("a belief is above 1")
-        entries = read_entries(reader, read_count(reader))
-        reading = BlockEvidence(tip, np.frombuffer(groups, _GROUP).tolist(), beliefs, entries)
-        return Report(reading, options=tip.encode() + groups)
+        reading = BlockEvidence.read(reader, self.version)
+        return Report(reading, options=reading.encode_question())
 
     def collapse(
         self, testimony: Testimony[BlockEvidence], core: CountingCore
     ) -> tuple[LedgerBlock, Diagnostics]:
         if not self.is_backed(LedgerBlock(), testimony):
-            return LedgerBlock(), Diagnostics()
+            return LedgerBlock(BlockHeader(version=self.version)), Diagnostics()
         readings = list(testimony.readings.values())
-        tip, groups = readings[0].tip, readings[0].groups
-        beliefs = np.column_stack([reading.beliefs for reading in readings])
-        verdicts = judge_agenda(core, groups, beliefs, testimony.faults)
+        tip, claims = readings[0].tip, readings[0].claims
         authors = order_authors(testimony, tip.height)
         agenda = fill_agenda([testimony.readings[author].entries for author in authors])
-        header = BlockHeader(tip, verdicts, agenda.root, len(agenda.entries))
+        rows = zip(*(reading.beliefs for reading in readings), strict=True)
+        judged = {place: row for place, row in enumerate(rows) if claims[place]}
+        needed = _find_team(testimony).bit_count() - testimony.faults
+        marked = dict(mark_entries(agenda, [reading.vouched for reading in readings], needed))
+        outcomes = run_distinct(core, [*judged.values(), *marked.values()], testimony.faults)
+        verdicts = resolve_rivals(claims, {place: outcomes[row] for place, row in judged.items()})
+        marks = sum(1 << place for place, row in marked.items() if outcomes[row] == COMMIT)
+        header = BlockHeader(tip, verdicts, agenda.root, len(agenda.entries), marks, self.version)
         return LedgerBlock(header, agenda), Diagnostics()
 
     def is_brief(self, reports: Collection[bytes]) -> bool:
@@ -103,46 +83,68 @@ class BlockKind(Kind[BlockEvidence, BlockEvidence, LedgerBlock]):
         return super().is_backed(answer, testimony) and not testimony.is_tied
 
     def encode_answer(self, answer: LedgerBlock) -> bytes:
+        assert answer.header.version == self.version
         return answer.header.encode() + encode_entries(answer.agenda.entries)
 
     def read_answer(self, reader: Reader) -> LedgerBlock:
-        header = BlockHeader.read(reader)
+        header = BlockHeader.read(reader, self.version)
         agenda = Agenda(read_entries(reader, header.size))
         if agenda.root != header.root:
             raise InvalidInput("the entries are not those of the signed root")
         return LedgerBlock(header, agenda)
 
     def cut_signed(self, answer: bytes) -> bytes:
-        return answer[: measure_header(answer)]
+        return answer[: measure_header(answer, self.version)]
 
     def to_result(self, answer: LedgerBlock) -> str:
         header = answer.header
         commits = header.verdicts.count(COMMIT)
-        return f"a block that commits {commits} of {header.parent.size} and lists {header.size}"
+        result = f"a block that commits {commits} of {header.parent.size} and lists {header.size}"
+        return f"{result}, {header.marks.bit_count()} of them marked" if header.marks else result
 
 
-def judge_agenda(
-    core: CountingCore, groups: Sequence[int], beliefs: FloatArray, faults: int
-) -> tuple[int, ...]:
-    """Return each entry's verdict, from its group and its row of `beliefs` (entries, witnesses).
+class SecondBlockKind(BlockKind):
+    """Decides a block of version 2."""
 
-    The first commit in a group aborts the rest. So rivals are resolved after their verdicts, and a
-    rival that nobody believes in blocks no other.
+    version = 2
+    name = VERSIONS[version].kind
+    code = VERSIONS[version].code
+
+
+def resolve_rivals(claims: Claims, outcomes: dict[int, int]) -> tuple[int, ...]:
+    """Return each entry's verdict, from the `outcomes` of the stages by the valid entries' places.
+
+    Only a commit takes its claims, so a rival that nobody believes in blocks no other.
     """
-    verdicts = [ABORT] * len(groups)
-    valid = [place for place, group in enumerate(groups) if group != INVALID]
+    verdicts = [ABORT] * len(claims)
     taken = set[int]()
-    for place, verdict in zip(valid, _run_distinct(core, beliefs[valid], faults), strict=True):
-        if groups[place] not in taken:
-            verdicts[place] = verdict
-            if verdict == COMMIT:
-                taken.add(groups[place])
+    for place, outcome in outcomes.items():
+        if taken.isdisjoint(claims[place]):
+            verdicts[place] = outcome
+            if outcome == COMMIT:
+                taken.update(claims[place])
     return tuple(verdicts)
+
+
+def mark_entries(
+    agenda: Agenda, vouched: Sequence[Collection[bytes]], needed: int
+) -> Iterator[tuple[int, Row]]:
+    """Yield each marked entry's place and beliefs, from the leaves that each witness `vouched` for.
+
+    The `needed` vouchers of an entry must vouch for all marked entries before it too. So one honest
+    member vouches for them all, and has checked that no two are rivals.
+    """
+    common = {witness for witness, leaves in enumerate(vouched) if leaves}
+    for place, leaf in enumerate(agenda.leaves if len(common) >= needed else ()):
+        vouchers = {witness for witness in common if leaf in vouched[witness]}
+        if len(vouchers) >= needed:
+            common = vouchers
+            yield place, tuple(float(witness in common) for witness in range(len(vouched)))
 
 
 def order_authors(testimony: Testimony[BlockEvidence], height: int) -> list[int]:
     """Sort the witnesses, from the member whose place in the team is `height` modulo n."""
-    team = testimony.members or (1 << testimony.agents) - 1
+    team = _find_team(testimony)
 
     def count_turns(author: int) -> int:
         place = (team & (1 << author) - 1).bit_count()
@@ -151,17 +153,13 @@ def order_authors(testimony: Testimony[BlockEvidence], height: int) -> list[int]
     return sorted(testimony.readings, key=count_turns)
 
 
-def measure_question(tip: Tip) -> int:
-    """Return the bytes of a report on the agenda of `tip`, without its new entries."""
-    return 1 + len(tip.encode()) + (_GROUP.itemsize + _BELIEF_BYTES) * tip.size + 2
+def run_distinct(core: CountingCore, rows: Sequence[Row], faults: int) -> dict[Row, int]:
+    """Run the four stages once for each distinct row of beliefs, and return their outcomes."""
+    if not (distinct := list(dict.fromkeys(rows))):
+        return {}
+    verdicts = run_batch(core, np.array(distinct), faults).verdicts
+    return dict(zip(distinct, verdicts.tolist(), strict=True))
 
 
-def _run_distinct(core: CountingCore, beliefs: FloatArray, faults: int) -> list[int]:
-    """Run the four stages once for each distinct row of `beliefs`, and return all verdicts."""
-    if not len(beliefs):
-        return []
-    keys = [row.tobytes() for row in beliefs]
-    rows = {key: row for row, key in enumerate(keys)}
-    verdicts = run_batch(core, beliefs[list(rows.values())], faults).verdicts
-    by_key = dict(zip(rows, verdicts.tolist(), strict=True))
-    return [by_key[key] for key in keys]
+def _find_team(testimony: Testimony[BlockEvidence]) -> int:
+    return testimony.members or (1 << testimony.agents) - 1

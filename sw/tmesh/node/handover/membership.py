@@ -7,7 +7,7 @@ locks in signed records called seals.
 import hashlib
 import itertools
 import random
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 import cbor2
 
@@ -74,11 +74,20 @@ class Membership(Mandate):
 
     def admits_report(self, slot: Slot, report: bytes) -> bool:
         if not slot.is_reserved:
-            return fits_slot(slot, report)
+            return fits_slot(slot, report, self._genesis.ledger_version)
         return any(report == encode_evidence(c.hex(), 0) for c in self.successors.candidates)
 
     def find_own_window(self, slot: Slot) -> float | None:
         return None if self._keeper is None else self._keeper.find_own_window(slot)
+
+    def skips_silent(self, slot: Slot) -> bool:
+        return self._keeper is not None and self._keeper.skips_silent(slot)
+
+    def awaits_all(self, slot: Slot) -> bool:
+        return self._keeper is not None and self._keeper.awaits_all(slot)
+
+    def is_incomplete(self, slot: Slot, reports: Mapping[int, bytes]) -> bool:
+        return self._keeper is not None and self._keeper.is_incomplete(slot, reports)
 
     def find_inherited(self, slot: Slot) -> Value | None:
         # A conflict may turn up while the agent's timers run. It must not change the agent's vote.

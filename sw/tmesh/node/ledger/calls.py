@@ -2,13 +2,16 @@
 
 import asyncio
 import contextlib
+import logging
 import secrets
 from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
 from typing import NamedTuple
 
+from tmesh.consensus.wire.curve import is_weak
 from tmesh.consensus.wire.encoding import octets
 from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, normalise_label
 from tmesh.node.home import Home
 from tmesh.node.ledger.keys import KeyName, find_key, find_payee
@@ -23,6 +26,8 @@ from tmesh.payments.transfers import MAX_AMOUNT, Coin, Output, Transfer, split_o
 from tmesh.payments.wallet import PaymentOrder
 from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput, LinkError
+
+log = logging.getLogger("tmesh.node")
 
 _MAX_ID_LENGTH = 200
 
@@ -162,6 +167,7 @@ class Ledger:
             decoded = Transfer.decode(entry.body)
         except InvalidInput as error:
             raise Refused(Cause.MALFORMED, str(error)) from None
+        self._check_payees(decoded)
         detail = ""
         try:
             async with self._limit_wait(timeout, None, decoded.team):
@@ -189,6 +195,16 @@ class Ledger:
         receipts = filter(None, map(self._service.file.find_receipt, makers))
         foreign = [data for data in receipts if Receipt.decode(data).transfer.team != transfer.team]
         return transfer.sign(self.swarm_id, [self._secret], foreign)
+
+    def _check_payees(self, transfer: Transfer) -> None:
+        """Refuse to pay a weak key, whose coins are frozen from version 2 on. Version 1 warns."""
+        weak = [out.owner for out in transfer.outputs if out.owner and is_weak(out.owner)]
+        if not weak or self._keeper.find_receipt(transfer.id):
+            return
+        reason = f"the owner {weak[0].hex()} is a weak key, which signs nothing in version 2"
+        if VERSIONS[self._keeper.roster.version].refuses_weak_keys:
+            raise InvalidInput(f"outputs: {reason}")
+        log.warning("submit: %s, and for which anybody may sign in version 1", reason)
 
     def _check_running(self) -> None:
         if self._service.has_stopped:

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import logging
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -15,11 +15,13 @@ from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.records import JournalEntry
 from tmesh.consensus.teams.rounds import name_team
 from tmesh.consensus.wire import Signer
+from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.transactions.stages import VERDICTS
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
 from tmesh.node.ledger.judge import JudgeCallback, JudgeRunner
+from tmesh.node.ledger.tally import MemberTally
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.keeper import BeliefsWanted, Keeper, ReceiptArrived, SlotApplied, TeamCaptured
 from tmesh.payments.receipts import Receipt
@@ -73,9 +75,13 @@ class LedgerService:
         self._loop = asyncio.get_running_loop()
         key = Signer(0, home.secret).public
         self.file = stack.enter_context(contextlib.closing(LedgerFile(home.ledger, key)))
-        follows_all = home.settings.follow == "all"
+        follow = home.settings.follow
         self.keeper = Keeper(
-            SwarmRoster(home.swarm.geneses), key, self.file, follows_all=follows_all
+            SwarmRoster(home.swarm.geneses),
+            key,
+            self.file,
+            follows_all=None if follow is None else follow == "all",
+            signer=home.swarm.genesis.find_signer(home.secret),
         )
         self.results = Feed[TransferResult](ports.stopped)
         self.changes = Feed[None](ports.stopped)
@@ -86,6 +92,9 @@ class LedgerService:
         self._is_step_planned = False
         self._is_announcing = False
         self._verdicts = Counter[str]()
+        self._tallies = {team: MemberTally() for team in self.keeper.replicas}
+        #: The reports that the agent held in each final slot, until that is applied.
+        self._reports: dict[Slot, Mapping[int, bytes]] = {}
         ports.stopped.add_done_callback(lambda _: [task.cancel() for task in self._judging])
 
     @property
@@ -98,8 +107,13 @@ class LedgerService:
         self._agent = agent
         self._mandate = mandate
 
-    def set_judge(self, judge: JudgeCallback) -> None:
-        """Take the node's beliefs from a callback, which gets Δ for each block."""
+    def set_judge(self, judge: JudgeCallback, *, vouches: bool = False) -> None:
+        """Take the node's beliefs from a callback, which gets Δ for each block.
+
+        Members hear new entries in different orders, so judges with a memory would tie. The node
+        therefore asks the callback about those only if it `vouches`.
+        """
+        self.keeper.vouches &= vouches
         self._judge = JudgeRunner(judge, self._rules.delta)
 
     # The host's calls
@@ -119,6 +133,11 @@ class LedgerService:
         if not self._is_step_planned:
             self._is_step_planned = True
             self._wait_turns(_YIELDED_TURNS)
+
+    def note_final(self, slot: Slot, reports: Mapping[int, bytes]) -> None:
+        """Apply a slot soon that the agent has finished with these `reports`."""
+        self._reports[slot] = reports
+        self.plan_step()
 
     def start_period(self) -> None:
         """Send the heartbeat, and repeat all requests that may have been lost."""
@@ -147,8 +166,9 @@ class LedgerService:
                 "height": replica.state.tip.height,
                 "slots": replica.state.slot.number,
                 "queue": len(replica.queue),
-                "agenda": len(replica.state.agenda.entries),
+                "agenda": len(replica.state.waiting),
                 "halted": replica.halted,
+                "members": self._tallies[team].describe(bits(keeper.roster.teams[team].members)),
             }
             for team, replica in keeper.replicas.items()
         }
@@ -157,6 +177,7 @@ class LedgerService:
         return {
             "swarm": keeper.roster.swarm_id.hex(),
             "key": keeper.key.hex(),
+            "version": keeper.roster.version,
             "teams": teams,
             "followed": {team: count for team, count in slots.items() if count},
             "forked": [team for team in keeper.roster.prefixes if keeper.count_forks(team)],
@@ -209,7 +230,7 @@ class LedgerService:
         state, faults = self.keeper.replicas[team].state, self.keeper.roster.teams[team].faults
         claims = sorted(self.keeper.logs.list_lengths(LogId(team, team)), reverse=True)
         is_open = self._agent is not None and state.slot.id in self._agent.instances
-        running = state.slot.number + (is_open or bool(state.agenda.entries))
+        running = state.slot.number + (is_open or bool(state.waiting))
         return max(running, state.store.count_certified(), *claims[faults : faults + 1])
 
     # Effects
@@ -228,7 +249,7 @@ class LedgerService:
                     self._collect_beliefs(effect)
                 case SlotApplied(slot, results):
                     self._ports.release([slot.id])
-                    self._verdicts.update(result.verdict for result in results)
+                    self._count_slot(slot, results)
                     self._publish(results)
                     self.plan_step()
                 case ReceiptArrived(receipt):
@@ -240,6 +261,16 @@ class LedgerService:
                     self._ports.act([effect])
         if self.keeper.logs.has_news and len(self.keeper.roster.teams) > 1:
             self._plan_announcement()
+
+    def _count_slot(self, slot: Slot, results: Sequence[TransferResult]) -> None:
+        keeper, team = self.keeper, find_team(slot)
+        assert team is not None
+        self._verdicts.update(result.verdict for result in results)
+        reports, state = self._reports.pop(slot, {}), keeper.replicas[team].state
+        if not state.voids:
+            readings = dict(zip(reports, keeper.read_reports(reports), strict=True))
+            signers = keeper.forwarder.list_signers()
+            self._tallies[team].count_block(results, state.agenda.entries, readings, signers)
 
     def _collect_beliefs(self, wanted: BeliefsWanted) -> None:
         async def ask(judge: JudgeRunner) -> None:
@@ -277,7 +308,7 @@ class LedgerService:
         """End the calls that wait for a ledger which has just halted."""
         replica = self.keeper.replicas.get(team)
         if replica is not None and replica.halted is not None:
-            for entry in [*replica.queue, *replica.state.agenda.entries]:
+            for entry in [*replica.queue, *replica.state.waiting]:
                 result = TransferResult(entry, replica.state.tip.height, Cause.HALTED, None)
                 self.results.publish(result, entry.id)
             self.changes.publish(None)

@@ -95,6 +95,14 @@ class LedgerFile:
                 self._file.execute("BEGIN")
             self._has_written = False
 
+    def count_start(self) -> int:
+        """Return a number that exceeds all earlier results, once it is committed."""
+        # Files of 0.12.0 lack this table, and that release ignores it.
+        with self._guard_write():
+            self._file.execute("CREATE TABLE IF NOT EXISTS starts (number INTEGER PRIMARY KEY)")
+        self._write("INSERT INTO starts DEFAULT VALUES", [()])
+        return self._find_row("SELECT max(number) FROM starts")[0]
+
     def close(self) -> None:
         """Close the file, and drop the writes since the last `commit`."""
         self._file.close()
@@ -161,6 +169,11 @@ class LedgerFile:
         query = "SELECT DISTINCT issuer FROM wallet WHERE owner = ? AND asset = ?"
         with self._translate_errors():
             return [issuer for (issuer,) in self._file.execute(query, (self.owner, asset))]
+
+    def has_own_coins(self, team: str) -> bool:
+        """Tell whether a team keeps any of the owner's coins."""
+        query = "SELECT 1 FROM wallet WHERE owner = ? AND team = ? LIMIT 1"
+        return self._find_row(query, self.owner, team) is not None
 
     def list_coins(self, owner: bytes) -> list[Coin]:
         """List the known unspent outputs of any key. For another's key, that reads all outputs."""

@@ -7,12 +7,14 @@ from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import KINDS, Value
 from tmesh.fusion.blocks.agenda import Agenda, SignedTransfer
-from tmesh.fusion.blocks.header import BlockHeader, Tip
-from tmesh.fusion.blocks.kind import BlockKind, LedgerBlock
-from tmesh.fusion.transactions.stages import COMMIT
+from tmesh.fusion.blocks.header import BlockHeader
+from tmesh.fusion.blocks.kind import LedgerBlock
+from tmesh.fusion.blocks.versions import VERSIONS
+from tmesh.fusion.transactions.stages import ABORT, COMMIT
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import name_slot
+from tmesh.payments.state import build_tip
 from tmesh.payments.transfers import Proofs
 from tmesh.simulation.teams.capture import sign_certificate
 
@@ -32,25 +34,30 @@ def sign_blocks(
 ) -> list[SlotCertificate]:
     """Certify consecutive blocks that list and commit `entries`, given the keys of all agents.
 
-    The first block takes its parent and its verdicts from `first_header`.
+    The first block takes its parent and its verdicts from `first_header`. With vouching, each block
+    marks all its entries. Otherwise the next one commits them.
     """
+    version = genesis.ledger_version
+    kind, is_marked = KINDS[VERSIONS[version].kind], VERSIONS[version].max_vouched > 0
     starts = range(0, len(entries), _ENTRIES_PER_BLOCK)
     agendas = [Agenda(tuple(entries[start : start + _ENTRIES_PER_BLOCK])) for start in starts]
     tip, verdicts = first_header.parent, first_header.verdicts
     certificates = []
-    for number, agenda in enumerate([*agendas, Agenda()], first_slot):
-        header = BlockHeader(tip, verdicts, agenda.root, len(agenda.entries))
-        value = Value.from_answer(KINDS[BlockKind.name], LedgerBlock(header, agenda), backed=True)
+    for number, agenda in enumerate(agendas if is_marked else [*agendas, Agenda()], first_slot):
+        size = len(agenda.entries)
+        marks = (1 << size) - 1 if is_marked else 0
+        header = BlockHeader(tip, verdicts, agenda.root, size, marks, version)
+        value = Value.from_answer(kind, LedgerBlock(header, agenda), backed=True)
         certificates.append(sign_certificate(genesis, signers, name_slot(team, number), value))
-        tip = Tip(tip.height + 1, value.digest, header.root, header.size)
-        verdicts = (COMMIT,) * header.size
+        tip = build_tip(header, value.digest)
+        verdicts = (ABORT if is_marked else COMMIT,) * size
     return certificates
 
 
 def forge_fork(
     payer: Keeper, secret: bytes, signers: Sequence[Signer], entry: SignedTransfer, receipt: Receipt
 ) -> tuple[SignedTransfer, list[SlotCertificate]]:
-    """Rewrite the two blocks of a committed payment, so that the payer keeps its coins.
+    """Rewrite the blocks of a committed payment, so that the payer keeps its coins.
 
     Returns the rival that takes the payment's place, and the certificates of that branch.
     """
@@ -60,7 +67,7 @@ def forge_fork(
         payer.roster.swarm_id, [secret], Proofs.decode(entry.proofs).receipts
     )
     state = payer.replicas[payment.team].state
-    listing = state.store.find_backed(receipt.number)
+    listing = receipt.number if receipt.is_marked else state.store.find_backed(receipt.number)
     assert listing is not None, "an earlier block has listed the payment"
     header = state.load_certificate(listing).verdict.answer.header
     return rival, sign_blocks(payer.roster.genesis, signers, payment.team, [rival], listing, header)

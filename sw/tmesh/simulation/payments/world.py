@@ -125,8 +125,11 @@ class LedgerWorld(SwarmWorld):
             store = self.keepers[agent].store
         else:
             store = self._files.enter_context(contextlib.closing(LedgerFile(None, key)))
-        follows_all = self.settings.follow != "own"
-        keeper = self.keepers[agent] = Keeper(self.roster, key, store, follows_all=follows_all)
+        follow = self.settings.follow
+        follows_all = None if follow is None else follow == "all"
+        keeper = self.keepers[agent] = Keeper(
+            self.roster, key, store, follows_all=follows_all, signer=self._signers[agent]
+        )
         if agent in self.scene.colluders:
             colluder = super()._make_agent(agent, records)
             assert isinstance(colluder, Colluder)

@@ -5,7 +5,7 @@ import hashlib
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.blocks.agenda import MAX_ENTRIES, SignedTransfer
 from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockEvidence
+from tmesh.fusion.blocks.report import BlockEvidence
 
 WITNESSES = 4
 
@@ -19,12 +19,13 @@ def build_evidence():
     """Return each witness's evidence. Many votes are close, and some entries invalid or rivals."""
     tip = Tip(7, draw_bytes("digest", 32), draw_bytes("root", 32), MAX_ENTRIES)
     groups = [place + (place % 16 != 15) if place % 64 != 8 else 0 for place in range(tip.size)]
+    claims = [(group,) if group else () for group in groups]
     evidence = []
     for author in range(WITNESSES):
         leanings = [int.from_bytes(draw_bytes(f"{author} {i}", 2)) - 2**15 for i in range(tip.size)]
         beliefs = [0.5 + (leaning >> place % 4) / 2**16 for place, leaning in enumerate(leanings)]
         entries = [SignedTransfer(draw_bytes(f"{author}: {i}", 54), b"") for i in range(300)]
-        evidence.append(BlockEvidence(tip, groups, beliefs, tuple(entries)))
+        evidence.append(BlockEvidence(tip, claims, beliefs, tuple(entries)))
     return evidence
 
 

@@ -1,4 +1,4 @@
-"""Rules 5 to 7: how the fusion judges one agenda, and fills the next."""
+"""How the fusion judges one agenda, and fills the next."""
 
 import itertools
 
@@ -16,7 +16,7 @@ from tmesh.fusion.blocks.agenda import (
     hash_leaf,
 )
 from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.kind import BlockEvidence
+from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.transactions.stages import ABORT, COMMIT, UNDECIDED, VERDICTS
 
@@ -24,7 +24,8 @@ DEVICE = open_device("model", "ecpix5-tensor")
 
 
 def state(groups=(), beliefs=(), entries=(), height=0):
-    return BlockEvidence(Tip(height, size=len(groups)), groups, beliefs, tuple(entries))
+    claims = [(group,) if group else () for group in groups]
+    return BlockEvidence(Tip(height, size=len(groups)), claims, beliefs, tuple(entries))
 
 
 def fuse(evidence, faults=1, team=None):

@@ -1,0 +1,56 @@
+"""The versions of the ledger's rules, and all that differs between them.
+
+A swarm file selects the version of its members' reports, and each block names its own.
+docs/protocol/blocks.md explains the rules under the names in quotes.
+"""
+
+import math
+from typing import NamedTuple
+
+
+class LedgerVersion(NamedTuple):
+    """One version of the ledger's rules."""
+
+    #: The name of its blocks' kind, and the first byte of their reports and values.
+    kind: str
+    code: int
+    #: "Claims": only a shared claim makes two entries rivals, and no chain of further entries does.
+    numbers_claims: bool
+    #: "Weak keys": a key of small order, or in a second encoding, signs nothing.
+    refuses_weak_keys: bool
+    #: "Named generations": a receipt names the members that certified it.
+    names_generations: bool
+    #: "Vouching": the most new entries that a report may vouch for.
+    max_vouched: int
+    #: "Silent members": a slot does not wait for a member whose last report never came.
+    skips_silent: bool
+    #: "Signed forwarding": a member signs each entry that it sends to another team.
+    signs_forwarded: bool
+    #: "Following": by default, a node follows all teams if there are at most this many.
+    max_followed_teams: float
+
+
+VERSIONS = {
+    1: LedgerVersion(
+        kind="block",
+        code=131,
+        numbers_claims=False,
+        refuses_weak_keys=False,
+        names_generations=False,
+        max_vouched=0,
+        skips_silent=False,
+        signs_forwarded=False,
+        max_followed_teams=math.inf,
+    ),
+    2: LedgerVersion(
+        kind="block 2",
+        code=132,
+        numbers_claims=True,
+        refuses_weak_keys=True,
+        names_generations=True,
+        max_vouched=16,
+        skips_silent=True,
+        signs_forwarded=True,
+        max_followed_teams=8,
+    ),
+}
