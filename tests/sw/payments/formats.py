@@ -11,7 +11,10 @@ import cbor2
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
-BLOCK = 131
+#: The first byte of a report or a value, by the version of the rules.
+CODES = {1: 131, 2: 132}
+VERSIONS = {code: version for version, code in CODES.items()}
+BLOCK = CODES[1]
 UNDECIDED, COMMIT, ABORT = range(3)
 COMMIT_VOTE = 2
 LEDGER_SUFFIX = b"\xffledger"
@@ -49,13 +52,17 @@ class Header(NamedTuple):
     root: bytes
     size: int
     digest: bytes
+    marks: list  #: the indices of the listed entries that commit at once
+    version: int
 
 
 class Report(NamedTuple):
     tip: Tip
-    groups: list
+    claims: list  #: for each entry, a list of numbers. In version 1, that is its group alone
     beliefs: list
     entries: list
+    vouched: list
+    version: int
 
 
 class Certificate(NamedTuple):
@@ -69,11 +76,12 @@ class Certificate(NamedTuple):
 
 
 class Members(NamedTuple):
-    """A genesis: its id, its keys, and the agents of each team."""
+    """A genesis: its id, its keys, the agents of each team, and the version of its ledger."""
 
     id: bytes
     keys: list
     teams: dict
+    version: int
 
 
 class Cursor:
@@ -117,9 +125,9 @@ def is_signed(key, message, signature):
 
 
 def parse_genesis(encoded):
-    _, keys, _, _, rules = cbor2.loads(encoded)
+    _, keys, _, _, rules, *_ = cbor2.loads(encoded)
     teams = {team["prefix"]: team["agents"] for team in rules["teams"]}
-    return Members(sha256(encoded), keys, teams or {"": range(len(keys))})
+    return Members(sha256(encoded), keys, teams or {"": range(len(keys))}, int(rules["ledger"]))
 
 
 def parse_transfer(body):
@@ -160,7 +168,6 @@ def take_entries(cursor, count):
         check(4 + sum(sizes) <= 8192, "an entry is too long")
         entries.append(tuple(map(cursor.take, sizes)))
     check(cursor.position - start <= 60_000, "the agenda is too long")
-    cursor.finish()
     return entries
 
 
@@ -169,38 +176,60 @@ def take_tip(cursor):
     return Tip(height, cursor.take(32), cursor.take(32), cursor.take_number(2, most=1024))
 
 
-def take_header(cursor):
+def take_header(cursor, version):
     start = cursor.position
     parent = take_tip(cursor)
     packed = cursor.take((parent.size + 3) // 4)
     verdicts = [packed[place // 4] >> place % 4 * 2 & 3 for place in range(parent.size)]
     root = cursor.take(32)
     size = cursor.take_number(2, most=1024)
-    digest = sha256(b"tmesh value\0", bytes([BLOCK, 1]), cursor.data[start : cursor.position])
-    return Header(parent, verdicts, root, size, digest)
+    packed = cursor.take((size + 7) // 8 if version == 2 else 0)
+    marks = [index for index in range(8 * len(packed)) if packed[index // 8] >> index % 8 & 1]
+    check(all(index < size for index in marks), "a mark without an entry")
+    head = bytes([CODES[version], 1])
+    digest = sha256(b"tmesh value\0", head, cursor.data[start : cursor.position])
+    return Header(parent, verdicts, root, size, digest, marks, version)
 
 
 def parse_report(report):
     cursor = Cursor(report)
-    check(cursor.take_number(1) == BLOCK, "another kind")
+    version = VERSIONS.get(cursor.take_number(1))
+    check(version, "another kind")
     tip = take_tip(cursor)
-    groups = [cursor.take_number(2) for _ in range(tip.size)]
+    if version == 1:
+        groups = [cursor.take_number(2) for _ in range(tip.size)]
+        claims = [[group] if group else [] for group in groups]
+    else:
+        claims = [[cursor.take_number(2) for _ in range(count)] for count in cursor.take(tip.size)]
     beliefs = [cursor.take_number(3, most=2**16) / 2**16 for _ in range(tip.size)]
-    return Report(tip, groups, beliefs, take_entries(cursor, cursor.take_number(2, most=1024)))
+    entries = take_entries(cursor, cursor.take_number(2, most=1024))
+    count = cursor.take_number(1, most=16) if version == 2 else 0
+    vouched = [cursor.take(32) for _ in range(count)]
+    cursor.finish()
+    return Report(tip, claims, beliefs, entries, vouched, version)
+
+
+def is_block(value):
+    return value[0] in VERSIONS and value[1:2] == b"\1"
 
 
 def parse_block(value):
     """Return the header and the agenda of a backed block."""
-    cursor = Cursor(value)
-    check(cursor.take(2) == bytes([BLOCK, 1]), "no backed block")
-    header = take_header(cursor)
+    check(is_block(value), "no backed block")
+    cursor = Cursor(value[2:])
+    header = take_header(cursor, VERSIONS[value[0]])
     entries = take_entries(cursor, header.size)
+    cursor.finish()
     check(compute_root(entries) == header.root, "the entries miss the root")
     return header, entries
 
 
+def compute_leaf(entry):
+    return sha256(b"\0", *map(sha256, entry))
+
+
 def compute_root(entries):
-    level = [sha256(b"\0", sha256(body), sha256(proofs)) for body, proofs in entries] or [NO_HASH]
+    level = list(map(compute_leaf, entries)) or [NO_HASH]
     while len(level) > 1:
         padded = [*level, NO_HASH]
         level = [sha256(b"\1", *padded[left : left + 2]) for left in range(0, len(level), 2)]
@@ -230,7 +259,7 @@ def verify_certificate(members, encoded):
     domain, resource, number, form, epoch, value, mask, signatures = cbor2.loads(encoded)
     check((domain, form) == ("tmesh slot certificate 1", COMMIT_VOTE), "no certificate")
     team = resource.removesuffix(LEDGER_SUFFIX).decode()
-    header, entries = parse_block(value) if value[:2] == bytes([BLOCK, 1]) else (None, [])
+    header, entries = parse_block(value) if is_block(value) else (None, [])
     digest = header.digest if header else sha256(b"tmesh value\0", value)
     vote = build_vote(members.id, team, number, epoch, digest)
     check_votes(members, team, vote, mask, signatures)
@@ -238,32 +267,45 @@ def verify_certificate(members, encoded):
 
 
 def split_receipt(encoded):
-    """Return a receipt's fields without its domain, and check only their types."""
+    """Return a receipt's fields without its domain, and check only their types.
+
+    The last two are its generation and its block's version. The old form has None and 1 there.
+    """
     try:
         fields = cbor2.loads(encoded)
     except cbor2.CBORDecodeError as error:
         raise ValueError("no CBOR") from error
-    types = [str, int, int, bytes, bytes, bytes, int, bytes, bytes, bytes]
-    check(isinstance(fields, list) and list(map(type, fields)) == types, "no receipt")
-    check(fields[0] == "tmesh receipt 1" and cbor2.dumps(fields) == encoded, "no receipt")
-    return fields[1:]
+    check(isinstance(fields, list) and fields and cbor2.dumps(fields) == encoded, "no receipt")
+    is_named = fields[0] == "tmesh receipt 2"
+    check(is_named or fields[0] == "tmesh receipt 1", "no receipt")
+    types = [int, int, bytes, bytes, bytes, int, bytes, bytes, bytes, *[int, int] * is_named]
+    check(list(map(type, fields[1:])) == types, "no receipt")
+    return fields[1:] if is_named else [*fields[1:], None, 1]
 
 
-def verify_receipt(members, encoded):
-    """Return the transfer whose commit a receipt proves."""
-    number, epoch, head, mask, signatures, place, path, body, proofs_hash = split_receipt(encoded)
+def verify_receipt(members, encoded, generation=0):
+    """Return the transfer whose commit a receipt proves, if the `members` of `generation` voted."""
+    *fields, named, version = split_receipt(encoded)
+    number, epoch, head, mask, signatures, place, path, body, proofs_hash = fields
+    check(named == (generation if members.version == 2 else None), "another generation")
+    check(version in CODES and version <= members.version, "another version")
     transfer = parse_transfer(body)
     cursor = Cursor(head)
-    header = take_header(cursor)
+    header = take_header(cursor, version)
     cursor.finish()
-    check(0 <= place < header.parent.size and header.verdicts[place] == COMMIT, "no commit")
+    agenda = header.parent
+    if place < agenda.size:
+        check(place >= 0 and header.verdicts[place] == COMMIT, "no commit")
+    else:
+        agenda, place = header, place - agenda.size
+        check(place in header.marks, "no commit")
     node = sha256(b"\0", transfer.id, proofs_hash)
     cursor = Cursor(path)
-    for level in range((header.parent.size - 1).bit_length()):
+    for level in range((agenda.size - 1).bit_length()):
         sibling = cursor.take(32)
         node = sha256(b"\1", sibling, node) if place >> level & 1 else sha256(b"\1", node, sibling)
     cursor.finish()
-    check(node == header.parent.root, "the path misses the root")
+    check(node == agenda.root, "the path misses the root")
     check(0 < epoch < 2**32, "no epoch")
     vote = build_vote(members.id, transfer.team, number, epoch, header.digest)
     check_votes(members, transfer.team, vote, mask, signatures)

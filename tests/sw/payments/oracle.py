@@ -198,7 +198,8 @@ class Oracle:
         for (team, number), reports in self._reports.items():
             question = self.books[team].questions.get(number)
             for report in map(formats.parse_report, reports.values()):
-                require((report.tip, report.groups) == question, "an honest question is false")
+                groups = [sum(claims) for claims in report.claims]
+                require((report.tip, groups) == question, "an honest question is false")
         for team, number, entry, receipt in self._told:
             verdict = self.books[team].verdicts[number][entry]
             require((verdict == COMMIT) == bool(receipt), "a user is told a false verdict")

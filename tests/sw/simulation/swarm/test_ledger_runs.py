@@ -32,9 +32,10 @@ def read_commits(result, certificates):
     for block in blocks.values():
         parent = blocks.get((block.team, block.header.parent.digest))
         judged = parent.entries if parent else []
-        for (body, _), verdict in zip(judged, block.header.verdicts, strict=True):
-            if verdict == formats.COMMIT:
-                commits[formats.sha256(body)] = formats.parse_transfer(body)
+        verdicts = zip(judged, block.header.verdicts, strict=True)
+        committed = [entry for entry, verdict in verdicts if verdict == formats.COMMIT]
+        for body, _ in [*committed, *(block.entries[index] for index in block.header.marks)]:
+            commits[formats.sha256(body)] = formats.parse_transfer(body)
     return commits, {team for (team, _), count in values.items() if count > 1}
 
 
