@@ -173,7 +173,7 @@ class LedgerWorld(SwarmWorld):
                 keeper.add_certificate(certificate)
 
     def _needs_log(self, keeper: Keeper, log: LogId) -> bool:
-        return self.settings.follow != "own" or not set(log).isdisjoint(keeper.teams)
+        return keeper.follows_all or not set(log).isdisjoint(keeper.teams)
 
     def _is_at_rest(self) -> bool:
         """Tell whether all requests have verdicts, and the honest agents have all their logs."""
@@ -221,7 +221,7 @@ class LedgerWorld(SwarmWorld):
             requests=tuple(self.market.requests),
             skipped=self.market.skipped,
             certificates=self._read_blocks(),
-            follows_all=self.settings.follow != "own",
+            follows_all=self.keepers[0].follows_all,
             is_at_rest=self._is_at_rest(),
             seconds=self.network.now,
             bytes=self.network.bytes,

@@ -7,10 +7,11 @@ import pytest
 
 from tests.sw.node.handover.test_handover import change_members
 from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
-from tests.sw.node.swarms import Air, simulated, split
+from tests.sw.node.swarms import Air, read_cards, simulated, split
 from tmesh import InvalidInput, merge
 from tmesh.consensus.genesis import SectionRules, Team
-from tmesh.node.home import SETTINGS, Home
+from tmesh.node.home import SETTINGS, SWARM, Home
+from tmesh.node.members import Swarm
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Coin, MayStillCommit, Output, Refused, Transfer
 
@@ -77,6 +78,45 @@ async def test_a_receipt_travels_through_the_teams_between(tmp_path, follow):
         await nodes[5].ledger.pay(10, "credit", 0)
         await asyncio.sleep(2)
         assert await count_credit(nodes) == [80, 0, 0, 0, 0, 20]
+
+
+def make_disjoint_teams(place, links, **agents):
+    """Make a swarm of version 2 that lists `links`, and whose nodes follow their own teams."""
+    folders = make_teams(place, "own", **agents)
+    rules = SectionRules(ledger=2, teams=list_teams(**agents))
+    swarm = Swarm.in_order(read_cards(folders), rules=rules, links=links)
+    for folder in folders:
+        swarm.save(folder / SWARM)
+    return folders
+
+
+@simulated
+async def test_a_coin_follows_the_listed_links_to_a_distant_disjoint_team(tmp_path):
+    Air.links = lambda source, target: abs(source - target) == 1
+    chain = [(agent, agent + 1) for agent in range(7)]
+    folders = make_disjoint_teams(tmp_path, chain, a=(0, 1), b=(2, 3), c=(4, 5), d=(6, 7))
+    async with running(folders) as nodes:
+        await nodes[0].ledger.issue(100, "credit")
+        await nodes[0].ledger.pay(30, "credit", 7)
+        await asyncio.sleep(2)
+        spent = await nodes[7].ledger.pay(10, "credit", 6)
+        assert spent.transfer.team == "d/"
+        await asyncio.sleep(1)
+        assert await count_credit(nodes) == [70, 0, 0, 0, 0, 0, 10, 20]
+
+
+@simulated
+async def test_nodes_use_the_neighbours_that_they_find_although_others_are_listed(tmp_path):
+    listed = [(0, 1), (1, 2), (2, 3), (3, 4)]
+    Air.links = lambda source, target: {source, target} in ({0, 2}, {0, 3}, {1, 3}, {1, 5}, {4, 5})
+    folders = make_disjoint_teams(tmp_path, listed, a=range(4), b=(4, 5))
+    async with running(folders) as nodes:
+        await nodes[2].ledger.issue(100, "credit")
+        await nodes[2].ledger.pay(30, "credit", 4)
+        await asyncio.sleep(2)
+        await nodes[4].ledger.pay(10, "credit", 5)
+        await asyncio.sleep(1)
+        assert await count_credit(nodes) == [0, 0, 70, 0, 20, 10]
 
 
 @simulated

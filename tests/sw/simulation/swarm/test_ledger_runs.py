@@ -194,6 +194,17 @@ def test_a_scenario_keeps_version_1_unless_its_rules_name_2():
         assert tmesh.run(idle.varied(rules=rules)).roster.genesis.ledger_version == version
 
 
+@pytest.mark.parametrize(
+    ("agents", "rule", "follows_all"), [(32, 2, True), (36, 2, False), (36, True, True)]
+)
+def test_only_version_2_stops_following_all_of_over_eight_teams(agents, rule, follows_all):
+    idle = vary(DISJOINT, agents=agents, rules__ledger=rule, payments={"duration": 0.1, "load": 0})
+    result = tmesh.run(idle)
+    assert result.is_at_rest
+    assert len(result.roster.teams) == agents // 4
+    assert (len(set(result.certificates.values())) == 1) == follows_all
+
+
 def test_among_disjoint_teams_a_neighbouring_one_has_a_link():
     result = tmesh.run(vary(DISJOINT, payments__crossing=1))
     audit(result)
@@ -202,6 +213,21 @@ def test_among_disjoint_teams_a_neighbouring_one_has_a_link():
         assert payment.is_crossing
         assert are_linked(result, payment.transfer.team, payment.transfer.outputs[0].team)
         assert payment.asked_at < payment.spendable_at
+
+
+def test_a_coin_reaches_a_distant_disjoint_team_and_is_spent_there():
+    payments = {"duration": 2, "load": 6, "crossing": 0, "distant": 0.5, "follow": "own"}
+    result = tmesh.run(vary(DISJOINT, payments=payments))
+    commits = audit(result)
+    distant = [payment for payment in result.requests if payment.is_crossing]
+    for payment in distant:
+        assert payment.is_distant
+        assert not are_linked(result, payment.transfer.team, payment.transfer.outputs[0].team)
+        assert payment.committed_at < payment.spendable_at
+    spent = {name for transfer in commits.values() for name in transfer.inputs}
+    assert spent & {payment.entry.id + bytes(1) for payment in distant}
+    figures = result.measure_payments()
+    assert figures["distant_latency"] > figures["latency"]
 
 
 @pytest.mark.parametrize("teams", [{"disjoint": True, "cell_size": 4}, None])
