@@ -93,8 +93,8 @@ if __name__ == "__main__":
     parser.add_argument("--port", type=int, default=7494, help="the first of four UDP ports")
     port = parser.parse_args().port
     with tempfile.TemporaryDirectory() as place:
-        # On real machines, `tmesh node init` and `tmesh genesis --ledger` make these folders.
-        homes = folders(Path(place), 4, port, ledger=True)
+        # On real machines, `tmesh node init` and `tmesh genesis` make these folders.
+        homes = folders(Path(place), 4, port, ledger_version=2)
         settings = homes[0] / "node.toml"
         engine = 'device = "verilator"\nconfig = "ulx3s-25f-tensor"'
         settings.write_text(
