@@ -60,5 +60,5 @@ def test_a_row_of_payments_has_both_versions_and_the_risk_of_capture(tmp_path, m
     (row,) = measure("payments", tmp_path, *options)
     assert (row["committed, %"], row["one team is captured in"]) == (100, 300)
     assert 0 < row["median, s"] < row["99th percentile, s"]
-    assert row["median, s"] <= row["version 1, median, s"]
+    assert row["median, s"] < row["version 1, median, s"]
     assert "version 2" in (tmp_path / "payments.svg").read_text(encoding="utf-8")

@@ -151,8 +151,10 @@ def test_agents_that_follow_their_own_teams_spend_coins_of_others_without_their_
         {"kills": 30, "payments__duration": 2},
         {"channel": "802.11"},
         {"channel": "uav-mesh"},
-        {"rules": {}, "teams": None},
-        {"rules": {}, "teams": {"cell_size": 3, "split_seconds": 0.5}},
+        {"rules__ledger": True},
+        {"rules__ledger": True, "byzantine": {"late": [1, 5, 9]}, "kills": 10},
+        {"rules": {"ledger": 2}, "teams": None},
+        {"rules": {"ledger": 2}, "teams": {"cell_size": 3, "split_seconds": 0.5}},
     ],
     ids=str,
 )
