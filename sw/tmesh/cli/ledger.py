@@ -4,7 +4,7 @@ import contextlib
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -12,9 +12,6 @@ from tmesh.cli.entry import Interrupted, is_output_lost
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, check_outputs
 from tmesh.support.text import escape_controls, format_json
-
-if TYPE_CHECKING:
-    from tmesh.payments import Receipt
 
 _KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
 
@@ -68,14 +65,12 @@ def issue(
 
     The exit status is 0 only if the transfer has committed.
     """
-    from tmesh.node.client import Client
-    from tmesh.node.ledger.calls import choose_id
+    from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
     check_outputs(receipt)
     with _expect_commit(call_id := choose_id(call_id), as_json):
-        result = Client(folder).ledger.issue(
-            amount, asset, to=to, memo=memo, team=team, id=call_id, timeout=timeout
-        )
+        order = Order(amount, asset, memo, team)
+        result = LedgerRequests(folder).issue(order, to, call_id, timeout)
     _report_commit(result, folder, receipt, as_json)
 
 
@@ -100,31 +95,28 @@ def pay(
 
     The exit status is 0 only if the payment has committed.
     """
-    from tmesh.node.client import Client
-    from tmesh.node.ledger.calls import choose_id
+    from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
     check_outputs(receipt)
     with _expect_commit(call_id := choose_id(call_id), as_json):
-        result = Client(folder).ledger.pay(
-            amount, asset, to, issuer=issuer, memo=memo, team=team, id=call_id, timeout=timeout
-        )
+        order = Order(amount, asset, memo, team)
+        result = LedgerRequests(folder).pay(order, to, issuer, call_id, timeout)
     _report_commit(result, folder, receipt, as_json)
 
 
 @ledger.command()
 def balance(folder: Folder, owner: Owner = None, as_json: AsJson = False) -> None:
     """Print the node's total of each asset."""
-    from tmesh.cli.ledger_text import KeyLabels
-    from tmesh.node.client import Client
-    from tmesh.node.ledger.plain import describe_fields
+    from tmesh.cli.ledger_lines import KeyLabels
+    from tmesh.node.ledger.requests import LedgerRequests
 
-    holdings = Client(folder).ledger.balance(owner)
+    holdings = LedgerRequests(folder).list_owned("balance", owner)
     if as_json:
-        print(format_json([describe_fields(holding._asdict()) for holding in holdings]))
+        print(format_json(holdings))
         return
     labels = KeyLabels.of_folder(folder)
     for holding in holdings:
-        print(labels.format_amount(holding) + labels.format_team(holding.team))
+        print(labels.format_amount(holding) + labels.format_team(holding["team"]))
     if not holdings:
         print("no coins")
 
@@ -145,25 +137,24 @@ def submit(
     """
     from tmesh.cli.ledger_text import read_transfer
     from tmesh.node.client import Client
+    from tmesh.node.ledger.plain import describe_receipt
 
     check_outputs(receipt)
     built = read_transfer(transfer)
     with _expect_commit(None, as_json):
-        result = Client(folder).ledger.submit(built, timeout=timeout)
+        result = describe_receipt(Client(folder).ledger.submit(built, timeout=timeout))
     _report_commit(result, folder, receipt, as_json)
 
 
 @ledger.command()
 def watch(folder: Folder, as_json: AsJson = False) -> None:
     """Print the verdict on each transfer, until Ctrl-C."""
-    from tmesh.cli.ledger_text import KeyLabels
-    from tmesh.node.client import Client
-    from tmesh.node.ledger.plain import describe_result
+    from tmesh.cli.ledger_lines import KeyLabels, print_verdict
+    from tmesh.node.ledger.requests import LedgerRequests
 
     labels = KeyLabels.of_folder(folder)
-    for result in Client(folder).ledger.watch():
-        line = format_json(describe_result(result)) if as_json else labels.format_result(result)
-        print(line, flush=True)
+    for result in LedgerRequests(folder).watch():
+        print_verdict(result, labels, as_json)
         if is_output_lost():
             return
 
@@ -190,7 +181,7 @@ def merge(
 
     The exit status is 1 if any transfer is pruned. --json lists all ids.
     """
-    from tmesh.cli.ledger_text import KeyLabels, find_transfer, show_progress, summarise_history
+    from tmesh.cli.ledger_text import find_transfer, label_members, show_progress, summarise_history
     from tmesh.cli.node_text import read_swarm
     from tmesh.node.ledger import merging
     from tmesh.support.errors import InvalidInput
@@ -205,7 +196,7 @@ def merge(
     with show_progress() as progress:
         history = merging.merge(sources, members, progress=progress)
     focus = None if ancestry is None else find_transfer(history, ancestry)
-    lines = summarise_history(history, KeyLabels(members))
+    lines = summarise_history(history, label_members(members))
     print(format_json(history.to_dict()) if as_json else "\n".join(lines))
     if picture is not None:
         draw_history(history, picture, focus=focus)
@@ -216,8 +207,8 @@ def merge(
 @contextlib.contextmanager
 def _expect_commit(call_id: str | None, as_json: bool) -> Iterator[None]:
     """Turn each end without a commit into one line and an exit status."""
-    from tmesh.node.ledger.plain import describe_failure
-    from tmesh.payments import MayStillCommit, Refused
+    from tmesh.node.ledger.failures import describe_failure
+    from tmesh.payments.refusals import MayStillCommit, Refused
 
     try:
         yield
@@ -230,17 +221,17 @@ def _expect_commit(call_id: str | None, as_json: bool) -> Iterator[None]:
         raise Interrupted(str(MayStillCommit("no verdict yet", call_id))) from None
 
 
-def _report_commit(receipt: "Receipt", folder: Path, file: Path | None, as_json: bool) -> None:
-    from tmesh.cli.ledger_text import KeyLabels, print_receipt
+def _report_commit(commit: dict[str, Any], folder: Path, file: Path | None, as_json: bool) -> None:
+    from tmesh.cli.ledger_lines import KeyLabels, print_verdict
     from tmesh.support.errors import FileError
     from tmesh.support.files import replacing
 
-    print_receipt(receipt, KeyLabels.of_folder(folder), as_json)
+    print_verdict(commit, KeyLabels.of_folder(folder), as_json)
     if file is None:
         return
     try:
         with replacing(file) as new:
-            new.write_bytes(receipt.encoded)
+            new.write_bytes(bytes.fromhex(commit["receipt"]))
     except FileError as error:  # a failing status would make a script pay again
         warning = f"warning: it has committed, but its receipt was not written: {error}"
         print(escape_controls(warning), file=sys.stderr)

@@ -1,91 +1,37 @@
-"""The ledger's transfers and receipts as lines of text, and their files."""
+"""The ledger's histories and receipts as lines of text, and their files."""
 
 import contextlib
 import json
-import re
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Self
 
 from rich.console import Console
 from rich.progress import Progress as ProgressBars
 from rich.progress import TaskID
 
+from tmesh.cli.ledger_lines import KeyLabels, print_verdict, quote_name, shorten_id
 from tmesh.cli.node_text import read_swarm
-from tmesh.node.home import SWARM
-from tmesh.node.ledger.calls import Holding
-from tmesh.node.ledger.plain import describe_receipt, parse_transfer
+from tmesh.node.ledger.plain import describe_receipt, describe_transfer, parse_transfer
 from tmesh.node.members import Swarm
-from tmesh.payments import Output, Receipt, SignedTransfer, Transfer, TransferResult
+from tmesh.payments import Receipt, SignedTransfer, Transfer
 from tmesh.payments.history import MergedHistory, Progress
 from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import read_at_most
 from tmesh.support.settings import read_json, within
-from tmesh.support.text import escape_invisibles, format_json
-
-#: The bytes of a transfer's id that a line shows.
-_SHOWN_ID_BYTES = 8
 
 #: The transfers of each class that the text of a merge lists.
 _SHOWN_TRANSFERS = 10
 
-#: A name that cannot pass for another part of a line.
-_PLAIN_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_./-]*")
 
-
-class KeyLabels:
-    """Formats transfers. A member of `swarm` goes by its number, and others by their keys."""
-
-    def __init__(self, swarm: Swarm) -> None:
-        self._agents = {bytes.fromhex(card.key): agent for agent, card in enumerate(swarm.members)}
-
-    @classmethod
-    def of_folder(cls, folder: Path) -> Self:
-        """Use the swarm file of a node's folder."""
-        return cls(read_swarm(folder / SWARM))
-
-    def name_key(self, key: bytes) -> str:
-        """Name an owner or an issuer."""
-        return f"agent {self._agents[key]}" if key in self._agents else key.hex() or "nobody"
-
-    def format_amount(self, coin: Output | Holding) -> str:
-        """Format an amount with its asset's name and issuer."""
-        return f"{coin.amount} {quote_name(coin.asset)} of {self.name_key(coin.issuer)}"
-
-    def format_team(self, team: str) -> str:
-        """Return the words that name a team, or nothing in a swarm without teams."""
-        return f" in {quote_name(team)}" if team else ""
-
-    def format_transfer(self, transfer: Transfer) -> str:
-        """List a transfer's outputs and its memo."""
-        parts = [
-            f"{self.format_amount(out)} to {self.name_key(out.owner)}{self.format_team(out.team)}"
-            for out in transfer.outputs
-        ]
-        memo = [f"memo {format_json(transfer.memo)}"] if transfer.memo else []
-        return "; ".join((parts or ["no outputs"]) + memo)
-
-    def format_result(self, result: TransferResult) -> str:
-        """Format a verdict on one line, whose first word is that verdict."""
-        transfer = result.transfer
-        line = f"{result.verdict} {shorten_id(result.entry.id)} at height {result.height}"
-        if transfer is not None:
-            line += self.format_team(transfer.team)
-        if result.cause is not None:
-            line += f" ({result.cause})"
-        return line if transfer is None else f"{line}: {self.format_transfer(transfer)}"
-
-
-def quote_name(name: str) -> str:
-    """Quote a name that anybody may have chosen, unless it is one plain word."""
-    return name if _PLAIN_NAME.fullmatch(name) else escape_invisibles(format_json(name))
+def label_members(swarm: Swarm) -> KeyLabels:
+    """Return the labels by which the members of a swarm go."""
+    return KeyLabels(member.key for member in swarm.members)
 
 
 def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
     """Print the commit that a receipt shows."""
-    result = TransferResult(SignedTransfer(receipt.body, b""), receipt.height, None, receipt)
-    print(format_json(describe_receipt(receipt)) if as_json else labels.format_result(result))
+    print_verdict(describe_receipt(receipt), labels, as_json)
 
 
 def summarise_history(history: MergedHistory, labels: KeyLabels) -> Iterator[str]:
@@ -95,13 +41,16 @@ def summarise_history(history: MergedHistory, labels: KeyLabels) -> Iterator[str
     for team, offence in history.captured.items():
         yield f"captured: {quote_name(team) if team else 'the swarm'}, by {offence}"
     for key in sorted(history.culprits):
-        yield f"signed two values: {labels.name_key(key)}"
+        yield f"signed two values: {labels.name_key(key.hex())}"
     for name, ids in classes.items():
         ordered = sorted(ids, key=lambda each: (*history.transfers[each][1:], each))
         for transfer_id in ordered[:_SHOWN_TRANSFERS]:
             transfer, team, _, height = history.transfers[transfer_id]
             head = f"{name} {shorten_id(transfer_id)} at height {height}{labels.format_team(team)}"
-            yield f"{head}: {'malformed' if transfer is None else labels.format_transfer(transfer)}"
+            if transfer is None:
+                yield f"{head}: malformed"
+            else:
+                yield f"{head}: {labels.format_transfer(describe_transfer(transfer))}"
         if len(ids) > _SHOWN_TRANSFERS:
             yield f"and {len(ids) - _SHOWN_TRANSFERS:,} more {name}; --json lists all"
     if history.unlisted:
@@ -134,11 +83,6 @@ def show_progress() -> Iterator[Progress]:
         yield update
 
 
-def shorten_id(transfer_id: bytes) -> str:
-    """Return the start of a transfer's id, as lines show it."""
-    return transfer_id[:_SHOWN_ID_BYTES].hex()
-
-
 def holds_receipt(path: Path) -> bool:
     """Tell whether a file starts like a receipt. A pipe is not read, since it cannot be rewound."""
     try:
@@ -162,7 +106,7 @@ def verify_receipt(path: Path, swarm_file: Path, as_json: bool) -> None:
         raise InvalidCertificate(
             f"{error}: it is false, or {swarm_file} is old or of another swarm"
         ) from None
-    print_receipt(receipt, KeyLabels(swarm), as_json)
+    print_receipt(receipt, label_members(swarm), as_json)
     if not as_json:
         print(f"{receipt.signers.bit_count()} members signed it")
 

@@ -7,20 +7,20 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
-from rich.console import Console
 
 from tmesh.cli.entry import Interrupted
 from tmesh.cli.outputs import check_files
 from tmesh.support.files import write_text
+from tmesh.support.lazy import import_on_demand
 from tmesh.support.text import escape_controls, format_json
 
 if TYPE_CHECKING:
+    from tmesh.cli.consoles import console as console
+    from tmesh.cli.consoles import notes as notes
     from tmesh.core.config import CoreConfig
     from tmesh.simulation.swarm import Scenario
-
-# Rich would take `[b]` and `:a:` in a user's text for commands, and break a long path into lines.
-console = Console(markup=False, emoji=False, highlight=False, soft_wrap=True)
-notes = Console(stderr=True, markup=False, emoji=False, highlight=False, soft_wrap=True)
+else:
+    __getattr__ = import_on_demand(__name__)  # most commands print without Rich
 
 #: The remedy for a board with an older engine.
 NEW_BITSTREAM = "load the bitstream of `tmesh bitstream ulx3s-25f-tensor` or ecpix5-tensor"
@@ -65,7 +65,7 @@ def check_outputs(*paths: Path | None) -> None:
 
 def print_warning(message: str) -> None:
     """Print a warning as one line on standard error."""
-    notes.out(f"tmesh: warning: {escape_controls(message)}")
+    _print_note(f"tmesh: warning: {escape_controls(message)}")
 
 
 def note_older_design(older: str, present: str, *arguments: object, **options: object) -> None:
@@ -77,7 +77,7 @@ def note_older_design(older: str, present: str, *arguments: object, **options: o
         if value not in (None, ""):
             arguments += f"--{name}", value
     command = shlex.join(["tmesh", *map(str, arguments)])
-    notes.out(escape_controls(f"tmesh: {older}. For {present}, run: {command}"))
+    _print_note(escape_controls(f"tmesh: {older}. For {present}, run: {command}"))
 
 
 def note_older_ledger() -> None:
@@ -93,7 +93,7 @@ def note_older_engine(config: "CoreConfig", device: str, remedy: str) -> bool:
     from tmesh.core.tiers import describe_older_design
 
     if design := describe_older_design(config, device):
-        notes.out(f"tmesh: this is {design}. For the present one, {remedy}")
+        _print_note(f"tmesh: this is {design}. For the present one, {remedy}")
     return bool(design)
 
 
@@ -101,12 +101,12 @@ def note_older_frames(remedy: str) -> None:
     """Say on standard error that a default has chosen arithmetic 4 for frames."""
     from tmesh.core.tiers import OLDER_FRAMES
 
-    notes.out(f"tmesh: {OLDER_FRAMES}. For the present one, {remedy}")
+    _print_note(f"tmesh: {OLDER_FRAMES}. For the present one, {remedy}")
 
 
 def note_rounds_scenario() -> None:
     """Say on standard error that a scenario runs the older protocol."""
-    notes.out(
+    _print_note(
         "tmesh: a scenario without [question] runs the older protocol rounds. For the present "
         'one, add a table [question] with kind = "choice"'
     )
@@ -150,7 +150,7 @@ def warn_of_unused_settings(scenario: "Scenario") -> None:
 def print_file_notes(file_notes: Iterable[str]) -> None:
     """Print notes on how a scenario's data files were interpreted, such as assumed units."""
     for note in file_notes:
-        notes.out(f"tmesh: note: {escape_controls(note)}")
+        _print_note(f"tmesh: note: {escape_controls(note)}")
 
 
 def write_json(path: Path | None, values: object) -> None:
@@ -160,3 +160,9 @@ def write_json(path: Path | None, values: object) -> None:
     """
     if path is not None:
         write_text(path, format_json(values, indent=2) + "\n")
+
+
+def _print_note(line: str) -> None:
+    from tmesh.cli.consoles import notes
+
+    notes.out(line)

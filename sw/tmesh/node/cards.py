@@ -16,15 +16,13 @@ from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.keys import NO_SWARM
 from tmesh.consensus.wire.vote_keys import VoteKey, VoteSigner
+from tmesh.node.layout import LARGEST_CARD as LARGEST_CARD
 from tmesh.node.network.addresses import checked_address
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings, read_json, within
 
 #: Domain separators, which start the bytes that a member signs.
 DOMAIN, VOTE_KEY_DOMAIN = "tmesh member 1", "tmesh vote key 1"
-
-#: The most bytes of a card.
-LARGEST_CARD = 1 << 12
 
 #: The most letters of an address: a full domain name, and a port.
 LONGEST_ADDRESS = 260

@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import socket
 import time
 from collections.abc import Callable, Generator, Iterator
@@ -19,9 +18,13 @@ from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
+from tmesh.node.connection import CONTROL as CONTROL
+from tmesh.node.connection import MAX_ADDRESS_BYTES as MAX_ADDRESS_BYTES
+from tmesh.node.connection import RESTART_SECONDS as RESTART_SECONDS
+from tmesh.node.connection import RETRY_SECONDS, stream_replies
+from tmesh.node.connection import open_socket_address as open_socket_address
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.ledger.client import LedgerClient
-from tmesh.node.ledger.plain import parse_failure
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.node.streams.client import ClientStream
@@ -31,33 +34,8 @@ from tmesh.node.team_frames import TeamFrames
 from tmesh.support import checks
 from tmesh.support.errors import LinkError
 
-#: The node's socket, in its folder.
-CONTROL = "control.sock"
-
-#: The longest address of a Unix socket on all systems, in bytes.
-MAX_ADDRESS_BYTES = 103
-
-#: Seconds that a call waits for a node that restarts with other members, and between its tries.
-RESTART_SECONDS, RETRY_SECONDS = 15.0, 0.05
-
-#: Seconds that such a call waits for one status, which a stopping node may never send.
+#: Seconds that `amend` waits for one status, which a stopping node may never send.
 STATUS_SECONDS = 1.0
-
-
-@contextlib.contextmanager
-def open_socket_address(folder: Path) -> Iterator[str]:
-    """Yield the address of the control socket in a folder.
-
-    On Linux, a path that is too long for a socket is shortened through a file descriptor.
-    """
-    if len(bytes(folder / CONTROL)) <= MAX_ADDRESS_BYTES or not Path("/proc/self/fd").is_dir():
-        yield str(folder / CONTROL)
-        return
-    descriptor = os.open(folder, os.O_RDONLY)
-    try:
-        yield f"/proc/self/fd/{descriptor}/{CONTROL}"
-    finally:
-        os.close(descriptor)
 
 
 class Client:
@@ -80,13 +58,7 @@ class Client:
     @property
     def ledger(self) -> LedgerClient:
         """The swarm's ledger: `issue`, `pay`, `balance`, `submit` and `watch`."""
-
-        def connect(
-            command: str, arguments: Any, timeout: float | None, on_sent: Callable[[], None]
-        ) -> Generator[dict[str, Any], None, None]:
-            return Client(self.folder, timeout)._stream(command, lambda _: on_sent(), **arguments)
-
-        return LedgerClient(self.folder, self._timeout, connect)
+        return LedgerClient(self.folder, self._timeout)
 
     def status(self) -> dict[str, Any]:
         """Return the node's peers, its open and final decisions, and its counters."""
@@ -254,49 +226,13 @@ class Client:
         renumber the agents. A restart therefore raises `LinkError` if the command's evidence refers
         to agents by number.
         """
-        request, restart_deadline = json.dumps({command: arguments}).encode() + b"\n", 0.0
-        may_repeat = not uses_agent_numbers(arguments)
-        while True:
-            with (
-                self._connect(restart_deadline) as connection,
-                connection.makefile(encoding="utf-8") as lines,
-                contextlib.suppress(BrokenPipeError, ConnectionResetError, json.JSONDecodeError),
-            ):
-                connection.sendall(request)
-                on_connection(connection)
-                restart_deadline = 0.0
-                for reply in map(json.loads, lines):
-                    if "error" not in reply:
-                        yield reply
-                    elif "restarts" not in reply:
-                        raise parse_failure(reply)
-                    elif reply["restarts"] and may_repeat:
-                        restart_deadline = time.monotonic() + RESTART_SECONDS
-                    else:
-                        raise LinkError(f"{self.folder}: {reply.get('detail', reply['error'])}")
-            if time.monotonic() > restart_deadline:
-                raise LinkError(f"{self.folder}: the node has stopped")
-            time.sleep(RETRY_SECONDS)
-
-    def _connect(self, restart_deadline: float) -> socket.socket:
-        while True:
-            connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-            try:
-                with open_socket_address(self.folder) as address:
-                    connection.connect(address)
-            except OSError as error:
-                connection.close()
-                if not isinstance(error, FileNotFoundError | ConnectionRefusedError):
-                    raise LinkError(f"{self.folder}: {error.strerror or error}") from None
-                if time.monotonic() > restart_deadline:
-                    advice = f"tmesh node start {self.folder} (or wait, if it is still starting)"
-                    if self.folder.is_dir() and not any(self.folder.glob("*.key")):
-                        advice = "it is not a node's folder; in a testnet, add /0"
-                    raise LinkError(f"{self.folder}: no node runs here: {advice}") from None
-                time.sleep(RETRY_SECONDS)
-            else:
-                connection.settimeout(self._timeout)
-                return connection
+        return stream_replies(
+            self.folder,
+            {command: arguments},
+            self._timeout,
+            on_connection,
+            may_repeat=not uses_agent_numbers(arguments),
+        )
 
 
 def _name_slot(resource: str, number: int) -> dict[str, Any]:

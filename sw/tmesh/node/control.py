@@ -17,7 +17,7 @@ from typing import Any, Self
 
 from tmesh.fusion import Frames
 from tmesh.fusion.plain import parse_evidence
-from tmesh.node.client import CONTROL, open_socket_address
+from tmesh.node.connection import CONTROL, open_socket_address
 from tmesh.node.control_arguments import (
     ARGUMENTS,
     add_warnings,
@@ -27,7 +27,7 @@ from tmesh.node.control_arguments import (
     read_belief_numbers,
     warn_of_unused,
 )
-from tmesh.node.ledger.plain import describe_failure
+from tmesh.node.ledger.failures import describe_failure
 from tmesh.node.ledger.server import answer_call
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm

@@ -16,6 +16,8 @@ from tmesh.core.config import core_config
 from tmesh.core.devices import device_name
 from tmesh.node.directory import Directory
 from tmesh.node.faults import parse_channel
+from tmesh.node.layout import CARD as CARD
+from tmesh.node.layout import SWARM as SWARM
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import check_reachable, checked_address, split_address
 from tmesh.node.network.channel import ChannelModel
@@ -23,14 +25,8 @@ from tmesh.support.errors import FileError, InvalidInput
 from tmesh.support.files import named, read_at_most, replacing, sync_folder, write_text
 from tmesh.support.settings import Settings, read_toml, within
 
-#: Files of a node's folder.
-SECRET, CARD, SETTINGS, SWARM, NEXT = (
-    "secret.key",
-    "member.json",
-    "node.toml",
-    "swarm.json",
-    "next.json",
-)
+#: Files of a node's folder, beside `CARD` and `SWARM`.
+SECRET, SETTINGS, NEXT = "secret.key", "node.toml", "next.json"
 BELIEFS, SEALS, SUCCESSORS = "beliefs.log", "seals", "successors"
 
 #: The settings file of a new node.

@@ -16,6 +16,7 @@ from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.node.cards import Key, check_cards, read_vote_key
 from tmesh.node.cards import Member as Member
 from tmesh.node.charter import Charter, build_rounds_table, tabulate_links
+from tmesh.node.layout import LARGEST_SWARM
 from tmesh.node.network.addresses import check_distinct, check_reachable
 from tmesh.node.protocols import NodeProtocol, find_protocol, find_signing_protocol
 from tmesh.support import older
@@ -26,7 +27,7 @@ from tmesh.support.settings import read_json, within
 log = logging.getLogger("tmesh.node")
 
 #: The most bytes of a swarm file.
-LARGEST = 1 << 26
+LARGEST = LARGEST_SWARM
 
 #: The most values of a swarm file that a node sends. A megabyte of cards has half as many,
 #: but many teams can reach it sooner.

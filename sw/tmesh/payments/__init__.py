@@ -17,11 +17,18 @@ formats.
 `tmesh.fusion.blocks.versions` has the one table of all that differs between the rules' versions.
 """
 
-from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.payments.receipts import Receipt
-from tmesh.payments.refusals import Cause, MayStillCommit, Refused
-from tmesh.payments.state import TransferResult
-from tmesh.payments.transfers import Coin, Output, Transfer
+from typing import TYPE_CHECKING
+
+from tmesh.support.lazy import import_on_demand
+
+if TYPE_CHECKING:
+    from tmesh.fusion.blocks.agenda import SignedTransfer
+    from tmesh.payments.receipts import Receipt
+    from tmesh.payments.refusals import Cause, MayStillCommit, Refused
+    from tmesh.payments.state import TransferResult
+    from tmesh.payments.transfers import Coin, Output, Transfer
+else:
+    __getattr__ = import_on_demand(__name__)
 
 __all__ = [
     "Cause",
@@ -34,3 +41,7 @@ __all__ = [
     "Transfer",
     "TransferResult",
 ]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import logging
-import secrets
 from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
 from typing import NamedTuple
@@ -16,6 +15,7 @@ from tmesh.fusion.encoding import DIGEST_BYTES, normalise_label
 from tmesh.node.home import Home
 from tmesh.node.ledger.keys import KeyName, find_key, find_payee
 from tmesh.node.ledger.payer import Payer
+from tmesh.node.ledger.requests import choose_id
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Member
@@ -28,8 +28,6 @@ from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput, LinkError
 
 log = logging.getLogger("tmesh.node")
-
-_MAX_ID_LENGTH = 200
 
 
 class Holding(NamedTuple):
@@ -227,17 +225,6 @@ class Ledger:
             raise MayStillCommit(f"no verdict after {seconds:g} s, as {cause}", call_id) from None
         except (LinkError, FileError) as error:
             raise MayStillCommit(str(error), call_id) from error
-
-
-def choose_id(call_id: str | None) -> str:
-    """Return the id of a call: the given one, or else a new one."""
-    if call_id is None:
-        return secrets.token_hex(12)
-    if not isinstance(call_id, str) or not 0 < len(call_id) <= _MAX_ID_LENGTH:
-        raise InvalidInput(f"id must be text of 1 to {_MAX_ID_LENGTH} characters")
-    if not call_id.isprintable():
-        raise InvalidInput(f"id: {call_id!a} has a character that cannot be printed")
-    return call_id
 
 
 def sum_coins(coins: Iterable[Coin]) -> list[Holding]:

@@ -1,14 +1,16 @@
-"""The ledger's results and errors as the JSON of the control socket, and back."""
+"""The ledger's results as the JSON of the control socket, and back."""
 
 from collections.abc import Mapping
 from typing import Any
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.ledger.failures import describe_failure as describe_failure
+from tmesh.node.ledger.failures import parse_failure as parse_failure
 from tmesh.payments.receipts import Receipt
-from tmesh.payments.refusals import Cause, MayStillCommit, Refused
+from tmesh.payments.refusals import Cause
 from tmesh.payments.state import TransferResult
 from tmesh.payments.transfers import NEVER, Coin, Output, Transfer
-from tmesh.support.errors import InvalidInput, TMeshError
+from tmesh.support.errors import InvalidInput
 
 
 def describe_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -92,24 +94,6 @@ def parse_bytes(key: str, fields: Mapping[str, Any]) -> bytes:
         return bytes.fromhex(fields[key])
     except (TypeError, ValueError):
         raise InvalidInput(f"{key}: it must be pairs of hexadecimal digits") from None
-
-
-def describe_failure(error: Exception) -> dict[str, Any]:
-    """Return the keys that an error of the ledger has beside `error`."""
-    if isinstance(error, Refused):
-        return {"cause": error.cause, "detail": error.detail, "may_commit": error.may_commit}
-    if isinstance(error, MayStillCommit):
-        return {"cause": None, "detail": error.reason, "may_commit": True, "id": error.id}
-    return {}
-
-
-def parse_failure(reply: Mapping[str, Any]) -> TMeshError:
-    """Return the error that a reply of the control socket describes."""
-    if "cause" not in reply:
-        return InvalidInput(reply["error"])
-    if reply["cause"] is None:
-        return MayStillCommit(reply["detail"], reply["id"])
-    return Refused(Cause(reply["cause"]), reply["detail"], reply["may_commit"])
 
 
 def _parse_output(fields: Mapping[str, Any]) -> Output:

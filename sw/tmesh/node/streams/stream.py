@@ -9,7 +9,7 @@ from typing import Self
 from tmesh.consensus.streams import Estimate, Settled, StreamName, TickCertificate
 from tmesh.consensus.streams.claims import MAX_STREAMS
 from tmesh.fusion.kinds import Evidence
-from tmesh.node.client import RESTART_SECONDS
+from tmesh.node.connection import RESTART_SECONDS
 from tmesh.node.streams.host import StreamHost
 from tmesh.node.streams.recording import Recorder
 from tmesh.node.streams.ticks import BaseTick, Unsettled

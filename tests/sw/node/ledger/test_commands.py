@@ -4,6 +4,8 @@ import asyncio
 import contextlib
 import json
 import socket
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -13,7 +15,7 @@ from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.swarms import make_folders
 from tests.sw.poses.ros.ports import find_free_ports
 from tests.test_released import run_nodes
-from tests.waiting import run_patiently
+from tests.waiting import PATIENCE, run_patiently
 from tmesh import Client, InvalidInput, LinkError
 from tmesh.cli import main
 from tmesh.node import metrics, testnet
@@ -209,3 +211,44 @@ def test_amend_tells_of_the_new_version(shell):
     shell("genesis --replaces swarm/0/swarm.json --ledger-version 2 --output next.json")
     with testnet.running([folder]):
         assert shell("node amend swarm/0 next.json").out == "the ledger now has version 2\n"
+
+
+#: Runs a command, and then prints the heavy modules that it has loaded.
+LIST_HEAVY_MODULES = """
+import sys
+from tmesh.cli import main
+
+assert main(sys.argv[2:]) == int(sys.argv[1])
+heavy = "asyncio cryptography nacl numba numpy pydantic rich tmesh.core tmesh.fusion"
+print(sorted(sys.modules.keys() & heavy.split()))
+"""
+
+
+def test_issue_pay_and_balance_load_no_heavy_module(tmp_path):
+    (folder,) = testnet.folders(tmp_path, 1, find_free_ports(1), ledger=True)
+    commands = [
+        ("issue", "9 credit", 0),
+        ("pay", f"2 credit --to 0 --issuer 0 --receipt {tmp_path / 'paid'}", 0),
+        ("pay", "10 credit --to 0 --json", 1),
+        ("balance", "--owner 0", 0),
+    ]
+
+    def call_node():
+        for name, arguments, status in commands:
+            words = [str(status), "ledger", name, folder, *arguments.split()]
+            program = [sys.executable, "-c", LIST_HEAVY_MODULES, *words]
+            *lines, heavy = subprocess.check_output(program, timeout=PATIENCE).splitlines()
+            assert heavy == b"[]", name
+        return lines
+
+    assert run_beside([folder], call_node) == [b"9 credit of agent 0"]
+
+
+@pytest.mark.parametrize(
+    "text", ["", "[]", "{}", '{"members": [1]}', '{"members": [{"key": "a"}]}']
+)
+def test_pay_names_a_malformed_swarm_file(shell, text):
+    (folder,) = testnet.folders("swarm", 1, find_free_ports(1), ledger=True)
+    (folder / "swarm.json").write_text(text, encoding="utf-8")
+    error = shell("ledger pay swarm/0 1 credit --to 0", status=2).err
+    assert error.startswith("tmesh: swarm/0/swarm.json: ")

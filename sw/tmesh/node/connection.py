@@ -1,0 +1,97 @@
+"""The caller's end of a node's control socket. It loads nothing heavy, to start quickly."""
+
+import contextlib
+import json
+import os
+import socket
+import time
+from collections.abc import Callable, Generator, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from tmesh.node.ledger.failures import parse_failure
+from tmesh.support.errors import LinkError
+
+#: The node's socket, in its folder.
+CONTROL = "control.sock"
+
+#: The longest address of a Unix socket on all systems, in bytes.
+MAX_ADDRESS_BYTES = 103
+
+#: Seconds that a call waits for a node that restarts with other members, and between its tries.
+RESTART_SECONDS, RETRY_SECONDS = 15.0, 0.05
+
+
+@contextlib.contextmanager
+def open_socket_address(folder: Path) -> Iterator[str]:
+    """Yield the address of the control socket in a folder.
+
+    On Linux, a path that is too long for a socket is shortened through a file descriptor.
+    """
+    if len(bytes(folder / CONTROL)) <= MAX_ADDRESS_BYTES or not Path("/proc/self/fd").is_dir():
+        yield str(folder / CONTROL)
+        return
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        yield f"/proc/self/fd/{descriptor}/{CONTROL}"
+    finally:
+        os.close(descriptor)
+
+
+def stream_replies(
+    folder: Path,
+    command: Mapping[str, object],
+    timeout: float | None,
+    on_connection: Callable[[socket.socket], None] = lambda connection: None,
+    *,
+    may_repeat: bool = True,
+) -> Generator[dict[str, Any], None, None]:
+    """Send a command to a node, pass the connection to a callback, and yield the replies.
+
+    `timeout` is the most seconds to wait for each reply. If the node restarts for a change of
+    members, the command is sent again. Without `may_repeat`, that raises `LinkError` instead.
+    """
+    request = json.dumps(command).encode() + b"\n"
+    restart_deadline = 0.0
+    while True:
+        with (
+            _connect(folder, timeout, restart_deadline) as connection,
+            connection.makefile(encoding="utf-8") as lines,
+            contextlib.suppress(BrokenPipeError, ConnectionResetError, json.JSONDecodeError),
+        ):
+            connection.sendall(request)
+            on_connection(connection)
+            restart_deadline = 0.0
+            for reply in map(json.loads, lines):
+                if "error" not in reply:
+                    yield reply
+                elif "restarts" not in reply:
+                    raise parse_failure(reply)
+                elif reply["restarts"] and may_repeat:
+                    restart_deadline = time.monotonic() + RESTART_SECONDS
+                else:
+                    raise LinkError(f"{folder}: {reply.get('detail', reply['error'])}")
+        if time.monotonic() > restart_deadline:
+            raise LinkError(f"{folder}: the node has stopped")
+        time.sleep(RETRY_SECONDS)
+
+
+def _connect(folder: Path, timeout: float | None, restart_deadline: float) -> socket.socket:
+    while True:
+        connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        try:
+            with open_socket_address(folder) as address:
+                connection.connect(address)
+        except OSError as error:
+            connection.close()
+            if not isinstance(error, FileNotFoundError | ConnectionRefusedError):
+                raise LinkError(f"{folder}: {error.strerror or error}") from None
+            if time.monotonic() > restart_deadline:
+                advice = f"tmesh node start {folder} (or wait, if it is still starting)"
+                if folder.is_dir() and not any(folder.glob("*.key")):
+                    advice = "it is not a node's folder; in a testnet, add /0"
+                raise LinkError(f"{folder}: no node runs here: {advice}") from None
+            time.sleep(RETRY_SECONDS)
+        else:
+            connection.settimeout(timeout)
+            return connection

@@ -1,0 +1,131 @@
+"""The ledger's calls over the control socket, with their replies as JSON.
+
+The commands `pay` and `balance` need no more, so this module must load nothing heavy.
+"""
+
+import contextlib
+import math
+import secrets
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, Literal, NamedTuple
+
+from tmesh.node.connection import stream_replies
+from tmesh.node.ledger.keys import KeyName, find_key, find_payee
+from tmesh.node.member_names import MemberNames
+from tmesh.payments.refusals import MayStillCommit
+from tmesh.support.errors import InvalidInput, LinkError
+
+#: The seconds beyond a call's timeout in which the node can still say why it is late.
+_GRACE = 2.0
+
+_MAX_ID_LENGTH = 200
+
+
+class Order(NamedTuple):
+    """The arguments that `issue` and `pay` hand to the node unchanged."""
+
+    amount: int
+    asset: str
+    memo: str
+    team: str | None
+
+
+class LedgerRequests:
+    """Calls the ledger of the node in a folder. docs/formats/control.md describes the replies.
+
+    A call waits for `timeout` seconds, unless it has its own. It names members by their keys, since
+    it is repeated after a change of members, which can renumber the agents.
+    """
+
+    def __init__(self, folder: Path, timeout: float | None = None) -> None:
+        self._folder = folder
+        self._timeout = timeout
+
+    def issue(
+        self, order: Order, to: KeyName | None, call_id: str | None, timeout: float | None
+    ) -> dict[str, Any]:
+        """Create an amount of the node's own asset, and return the commit."""
+        payee = None if to is None else find_payee(to, self._read_names()).hex()
+        arguments = order._asdict() | {"to": payee, "id": choose_id(call_id)}
+        return self.transfer("issue", arguments, timeout)
+
+    def pay(
+        self,
+        order: Order,
+        to: KeyName,
+        issuer: KeyName | None,
+        call_id: str | None,
+        timeout: float | None,
+    ) -> dict[str, Any]:
+        """Pay from the node's coins, and return the commit."""
+        arguments = order._asdict() | {"to": find_payee(to, self._read_names()).hex()}
+        arguments |= self._name_key("issuer", issuer)
+        return self.transfer("pay", arguments | {"id": choose_id(call_id)}, timeout)
+
+    def list_owned(
+        self, call: Literal["balance", "coins"], owner: KeyName | None
+    ) -> list[dict[str, Any]]:
+        """Return the holdings or the coins of the node, or of another `owner`."""
+        rows: list[dict[str, Any]]
+        rows = self.ask({"ledger": {call: self._name_key("owner", owner)}})[call]
+        return rows
+
+    def watch(self) -> Iterator[dict[str, Any]]:
+        """Yield each verdict from now on."""
+        return stream_replies(self._folder, {"ledger": {"watch": {}}}, self._timeout)
+
+    def ask(self, command: Mapping[str, object]) -> dict[str, Any]:
+        """Return the reply to any command that moves no coins."""
+        with contextlib.closing(stream_replies(self._folder, command, self._timeout)) as replies:
+            return next(replies)
+
+    def transfer(
+        self, call: str, arguments: Mapping[str, Any], timeout: float | None
+    ) -> dict[str, Any]:
+        """Return the commit of a call. Raises `MayStillCommit` if the node has it, but is lost."""
+        seconds = self._timeout if timeout is None else _check_timeout(timeout)
+        patience = None if seconds is None else seconds + _GRACE
+        command = {"ledger": {call: {**arguments, "timeout": seconds}}}
+        connections: list[object] = []
+        replies = stream_replies(self._folder, command, patience, connections.append)
+        try:
+            with contextlib.closing(replies):
+                return next(replies)
+        except MayStillCommit:
+            raise
+        except (LinkError, TimeoutError) as error:
+            if not connections:
+                raise
+            reason = str(error) if isinstance(error, LinkError) else "the node does not answer"
+            raise MayStillCommit(reason, arguments.get("id")) from None
+
+    def _name_key(self, argument: str, name: KeyName | None) -> dict[str, str]:
+        if name is None:
+            return {}
+        if argument == "owner" and name in (b"", ""):
+            return {argument: ""}
+        return {argument: find_key(argument, name, self._read_names()).hex()}
+
+    def _read_names(self) -> MemberNames:
+        # The node verifies its swarm file, and checks each payee's key against it.
+        return MemberNames(self._folder, verifies=False)
+
+
+def choose_id(call_id: str | None) -> str:
+    """Return the id of a call: the given one, or else a new one."""
+    if call_id is None:
+        return secrets.token_hex(12)
+    if not isinstance(call_id, str) or not 0 < len(call_id) <= _MAX_ID_LENGTH:
+        raise InvalidInput(f"id must be text of 1 to {_MAX_ID_LENGTH} characters")
+    if not call_id.isprintable():
+        raise InvalidInput(f"id: {call_id!a} has a character that cannot be printed")
+    return call_id
+
+
+def _check_timeout(timeout: float) -> float:
+    if type(timeout) is float and 0 < timeout < math.inf:
+        return timeout  # the general check would load NumPy
+    from tmesh.support import checks
+
+    return checks.positive("timeout", timeout)
