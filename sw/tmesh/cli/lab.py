@@ -3,10 +3,12 @@
 import itertools
 import pkgutil
 from collections import UserDict
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import Any, ClassVar
 
 import typer
-from typer.core import TyperGroup
+from typer.core import TyperCommand, TyperGroup
 
 from tmesh.cli.option_groups import GroupedCommand
 
@@ -43,7 +45,7 @@ class LabGroup(TyperGroup):
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
         self._listed = list(GROUPS[options["name"]])
-        self.commands = _Commands(dict.fromkeys([*self._listed, *HIDDEN[options["name"]]]))
+        self.commands = _Commands(_plan_lab_commands([*self._listed, *HIDDEN[options["name"]]]))
 
     def list_commands(self, ctx: Any) -> list[str]:
         return self._listed
@@ -52,11 +54,16 @@ class LabGroup(TyperGroup):
 class RootGroup(TyperGroup):
     """The command `tmesh`, under which the lab's commands also work, unlisted."""
 
+    #: For each further command, the function that loads it.
+    loaders: ClassVar[Mapping[str, Callable[[], Any]]] = {}
+
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._listed = [*self.commands, _ROS]
-        unlisted = dict.fromkeys(itertools.chain(*GROUPS.values(), *HIDDEN.values(), [_ROS]))
-        self.commands = _Commands({**unlisted, **self.commands})  # `tmesh board` is not the lab's
+        self._listed = [*self.loaders, *self.commands, _ROS]
+        unlisted = _plan_lab_commands(itertools.chain(*GROUPS.values(), *HIDDEN.values()))
+        # The later entry wins, since `tmesh board` is not the lab's.
+        loaders = {**unlisted, _ROS: _load_ros, **self.loaders}
+        self.commands = _Commands(loaders, self.commands)
 
     def list_commands(self, ctx: Any) -> list[str]:
         return self._listed
@@ -87,19 +94,40 @@ class RootGroup(TyperGroup):
 
 
 class _Commands(UserDict[str, Any]):
-    """Commands by name. None stands for one of the lab that is not loaded yet."""
+    """Commands by name. One that is not `loaded` yet comes from its loader at its first use."""
+
+    def __init__(
+        self, loaders: Mapping[str, Callable[[], Any]], loaded: Mapping[str, Any] = {}
+    ) -> None:
+        super().__init__({**dict.fromkeys(loaders), **loaded})
+        self._loaders = loaders
 
     def __getitem__(self, name: str) -> Any:
-        if name == _ROS and self.data[name] is None:
-            single = typer.Typer(add_completion=False, rich_markup_mode=None)
-            function = pkgutil.resolve_name("tmesh.cli.poses.ros:ros")
-            single.command(cls=GroupedCommand, short_help=_ROS_SUMMARY)(function)
-            self.data[name] = typer.main.get_command(single)
-        elif self.data[name] is None:
-            is_legacy = any(name in names for names in HIDDEN.values())
-            package = "tmesh_lab.legacy" if is_legacy else "tmesh_lab"
-            function = pkgutil.resolve_name(f"{package}.commands.{name}:{name}")
-            single = typer.Typer(add_completion=False, rich_markup_mode=None)
-            single.command(short_help=(function.__doc__ or "").partition("\n\n")[0])(function)
-            self.data[name] = typer.main.get_command(single)
+        if self.data[name] is None:
+            self.data[name] = self._loaders[name]()
         return self.data[name]
+
+
+def build_command(
+    function: Callable[..., Any], summary: str, cls: type[TyperCommand] | None = None
+) -> Any:
+    """Turn a function into a command, which its group's help lists with a `summary`."""
+    single = typer.Typer(add_completion=False, rich_markup_mode=None)
+    single.command(cls=cls, short_help=summary)(function)
+    return typer.main.get_command(single)
+
+
+def _plan_lab_commands(names: Iterable[str]) -> dict[str, Callable[[], Any]]:
+    return {name: partial(_load_lab_command, name) for name in names}
+
+
+def _load_lab_command(name: str) -> Any:
+    is_legacy = any(name in names for names in HIDDEN.values())
+    package = "tmesh_lab.legacy" if is_legacy else "tmesh_lab"
+    function = pkgutil.resolve_name(f"{package}.commands.{name}:{name}")
+    return build_command(function, (function.__doc__ or "").partition("\n\n")[0])
+
+
+def _load_ros() -> Any:
+    function = pkgutil.resolve_name("tmesh.cli.poses.ros:ros")
+    return build_command(function, _ROS_SUMMARY, GroupedCommand)

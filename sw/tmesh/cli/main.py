@@ -1,83 +1,89 @@
 """The commands of `tmesh`, in groups, and the entry point."""
 
-from collections.abc import Callable, Sequence
-from typing import Annotated
+import pkgutil
+from collections.abc import Sequence
+from functools import partial
+from typing import Annotated, Any
 
 import typer
 
-from tmesh.cli import node_teams
-from tmesh.cli.bitstream import bitstream
-from tmesh.cli.board import board
-from tmesh.cli.campaign import campaign
-from tmesh.cli.doctor import doctor
 from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
-from tmesh.cli.fuse import fuse
-from tmesh.cli.genesis import genesis
-from tmesh.cli.glue import glue
-from tmesh.cli.journal import journal
-from tmesh.cli.lab import LabGroup, RootGroup
-from tmesh.cli.layout import layout
-from tmesh.cli.ledger import ledger
-from tmesh.cli.node import node
+from tmesh.cli.lab import LabGroup, RootGroup, build_command
 from tmesh.cli.option_groups import GroupedCommand
 from tmesh.cli.options import print_warning
-from tmesh.cli.protocols import protocols
-from tmesh.cli.run import run
-from tmesh.cli.testnet import testnet
-from tmesh.cli.verify import verify
-from tmesh.cli.verilog import verilog
 from tmesh.support.deprecation import report_deprecations
 from tmesh.support.errors import InvalidInput
 
-#: The commands for users, each with its line in `tmesh --help`.
-COMMANDS: dict[Callable[..., object], str] = {
-    run: "Run the protocol on the core. Try: tmesh run transaction",
-    verilog: "Export the core, or one block, as Verilog.",
-    bitstream: "Build the bitstream of an FPGA board.",
-    layout: "Lay a block out as an ASIC, with OpenROAD.",
-    board: "Simulate an FPGA board.",
-    fuse: "Fuse measurements from files, or estimate poses from a log.",
-    testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 5",
-    genesis: "Make the swarm file, which lists the robots' keys and addresses.",
-    verify: "Check a certificate or a receipt.",
-    glue: "Check the certificates of teams, and glue their frames.",
-    campaign: "Simulate many variants of a scenario.",
-    protocols: "Compare T-MESH with PBFT and other consensus protocols.",
-    doctor: "List the installed and the missing tools.",
+#: The commands for users, each with its line in `tmesh --help`. `tmesh.cli` has a module and a
+#: function of each name. A call loads only its own.
+COMMANDS = {
+    "run": "Run the protocol on the core. Try: tmesh run transaction",
+    "verilog": "Export the core, or one block, as Verilog.",
+    "bitstream": "Build the bitstream of an FPGA board.",
+    "layout": "Lay a block out as an ASIC, with OpenROAD.",
+    "board": "Simulate an FPGA board.",
+    "fuse": "Fuse measurements from files, or estimate poses from a log.",
+    "testnet": "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 5",
+    "genesis": "Make the swarm file, which lists the robots' keys and addresses.",
+    "verify": "Check a certificate or a receipt.",
+    "glue": "Check the certificates of teams, and glue their frames.",
+    "campaign": "Simulate many variants of a scenario.",
+    "protocols": "Compare T-MESH with PBFT and other consensus protocols.",
+    "doctor": "List the installed and the missing tools.",
 }
+
+#: The same for the groups of subcommands. Each module has a `typer.Typer` of its name.
+_GROUPS = {
+    "node": "Set up, start and query a robot's node.",
+    "ledger": "Issue coins, pay, and check the history.",
+    "journal": "Read the records of a node.",
+}
+
+
+def _load_command(name: str) -> Any:
+    function = pkgutil.resolve_name(f"tmesh.cli.{name}:{name}")
+    return build_command(function, COMMANDS[name], GroupedCommand)
+
+
+def _load_group(name: str) -> Any:
+    """Load a group, and list each subcommand with its docstring's first paragraph.
+
+    By default, Typer would truncate these descriptions.
+    """
+    source = pkgutil.resolve_name(f"tmesh.cli.{name}:{name}")
+    group = typer.Typer(name=name, help=_GROUPS[name], no_args_is_help=True, rich_markup_mode=None)
+    group.registered_callback = source.registered_callback
+    group.registered_commands += source.registered_commands
+    if name == "node":
+        from tmesh.cli import node_teams
+
+        group.command()(node_teams.frames)
+        group.command()(node_teams.glue)
+    for entry in group.registered_commands:
+        entry.short_help = (entry.callback.__doc__ or "").partition("\n\n")[0]
+    return typer.main.get_group(group)
+
+
+class _LazyRoot(RootGroup):
+    loaders = {name: partial(_load_command, name) for name in COMMANDS} | {
+        name: partial(_load_group, name) for name in _GROUPS
+    }
+
 
 # Plain help is half as long as Rich's, and prints the brackets of `[question]`.
 app = typer.Typer(
-    cls=RootGroup,
+    cls=_LazyRoot,
     add_completion=False,
     no_args_is_help=True,
     pretty_exceptions_enable=False,
     rich_markup_mode=None,
 )
 
-
-def _add_group(name: str, summary: str, group: typer.Typer) -> None:
-    """Add a group of subcommands to `tmesh`, listing each with its docstring's first paragraph.
-
-    By default, Typer would truncate these descriptions.
-    """
-    for entry in group.registered_commands:
-        entry.short_help = (entry.callback.__doc__ or "").partition("\n\n")[0]
-    app.add_typer(group, name=name, help=summary)
-
-
-for command, summary in COMMANDS.items():
-    app.command(cls=GroupedCommand, short_help=summary)(command)
-node.command()(node_teams.frames)
-node.command()(node_teams.glue)
-_add_group("node", "Set up, start and query a robot's node.", node)
-_add_group("ledger", "Issue coins, pay, and check the history.", ledger)
-_add_group("journal", "Read the records of a node.", journal)
 for name, summary in {
     "measure": "Repeat the measurements of the manual.",
     "check": "Check a board or the gateware against its model.",
 }.items():
-    _add_group(name, summary, typer.Typer(cls=LabGroup, no_args_is_help=True))
+    app.add_typer(typer.Typer(cls=LabGroup, no_args_is_help=True), name=name, help=summary)
 
 #: Typer raises this for options that it refuses, and exports only a subclass.
 UsageError: type[Exception] = typer.BadParameter.__bases__[0]

@@ -219,7 +219,7 @@ import sys
 from tmesh.cli import main
 
 assert main(sys.argv[2:]) == int(sys.argv[1])
-heavy = "asyncio cryptography nacl numba numpy pydantic rich tmesh.core tmesh.fusion"
+heavy = "asyncio cryptography nacl numba numpy rich tmesh.cli.run tmesh.core tmesh.fusion"
 print(sorted(sys.modules.keys() & heavy.split()))
 """
 
