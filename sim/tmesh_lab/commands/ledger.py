@@ -7,11 +7,12 @@ import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 
 def ledger(
     part: Annotated[
-        str, typer.Argument(help="nodes, or merge for the merge of histories.")
+        str, typer.Argument(help="nodes, merge for histories, or ratios to the --baseline.")
     ] = "nodes",
     blocks: Annotated[
         int, typer.Option(min=0, help="Blocks in the history of the aged nodes; 0 skips them.")
@@ -21,17 +22,25 @@ def ledger(
         typer.Option(
             exists=True,
             file_okay=False,
-            help="A checkout of release 0.11.0, whose nodes then decide the single transactions.",
+            help="A checkout of an earlier release, whose nodes then decide the single "
+            "transactions. From 0.12.0 on, its payments are compared too.",
         ),
     ] = None,
     json_path: JsonPath = Path("build/ledger.json"),
 ) -> None:
     """Measure the ledger among four node processes on one core, beside etcd."""
     from tmesh_lab.commands.fusion import print_tables
-    from tmesh_lab.experiments.ledger_speed import measure_ledger
+    from tmesh_lab.experiments.ledger_speed import compare_releases, measure_ledger
     from tmesh_lab.experiments.merge_speed import measure_merges
 
-    checks.choice("part", part, ("nodes", "merge"))
+    checks.choice("part", part, ("nodes", "merge", "ratios"))
     check_outputs(json_path)
-    rows = measure_ledger(blocks, baseline) if part == "nodes" else measure_merges()
+    if part == "nodes":
+        rows = measure_ledger(blocks, baseline)
+    elif part == "merge":
+        rows = measure_merges()
+    elif baseline is None:
+        raise InvalidInput("ratios: name a checkout of release 0.12.0 with --baseline")
+    else:
+        rows = compare_releases(baseline)
     write_json(json_path, print_tables(rows))

@@ -1,6 +1,7 @@
 """One node of `tmesh measure ledger`, which takes its orders as lines of JSON.
 
-It runs as a script, also with release 0.11.0 on its path. So it imports the ledger only on demand.
+It runs as a script, also with release 0.11.0 or 0.12.0 on its path. So it imports the ledger only
+on demand.
 """
 
 import asyncio
@@ -14,11 +15,12 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import tmesh
 from tmesh.consensus.wire import Signer
+from tmesh.node.control import Control
 
 Call = Callable[[], Awaitable[object]]
 
@@ -30,13 +32,15 @@ _NUMBERS = itertools.count()
 async def serve(folder: str, has_judge: bool) -> None:
     """Run the node. Each order prepares some calls, and the next line starts them."""
     options: dict[str, Any] = {"judge": _draw_belief} if has_judge else {}
-    async with tmesh.Node(folder, **options) as node:
+    async with tmesh.Node(folder, **options) as node, Control(node, Path(folder)):
         gc.freeze()  # as `tmesh node start` does it
         node.believe("choice", _CHOICE)
         _reply({})
         while order := await _read_order():
             with contextlib.ExitStack() as stack:
                 if order["withholds"]:  # it still relays and votes, so nobody takes it for absent
+                    from unittest import mock  # its import would count as part of the start
+
                     stack.enter_context(
                         mock.patch("tmesh.payments.keeper.Keeper.report", _withhold)
                     )
@@ -49,9 +53,7 @@ async def serve(folder: str, has_judge: bool) -> None:
                     {"times": [*itertools.chain(*times)], "seconds": time.monotonic() - start[0]}
                 )
                 await _read_order()  # all nodes have finished
-                _reply(
-                    {"cpu": time.process_time() - start[1], "memory": node.status()["memory_bytes"]}
-                )
+                _reply({"cpu": time.process_time() - start[1], "memory": _read_peak_memory()})
 
 
 async def _prepare_lanes(node: tmesh.Node, order: dict[str, Any]) -> list[list[Call]]:
@@ -103,6 +105,12 @@ async def _draw_belief(transfer: object, spent: object) -> float:
 
 def _withhold(*_: object) -> list[object]:
     return []
+
+
+def _read_peak_memory() -> int:
+    """Return the most bytes of this process. `ru_maxrss` would start at the parent's size."""
+    status = Path("/proc/self/status").read_text(encoding="utf-8")
+    return 1024 * int(status.partition("VmHWM:")[2].split()[0])
 
 
 async def _read_order() -> Any:
