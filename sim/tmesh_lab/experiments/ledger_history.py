@@ -13,7 +13,8 @@ from tmesh.fusion import KINDS, Value
 from tmesh.fusion.blocks.agenda import Agenda
 from tmesh.fusion.blocks.header import BlockHeader
 from tmesh.fusion.blocks.kind import LedgerBlock
-from tmesh.fusion.transactions.stages import COMMIT
+from tmesh.fusion.blocks.versions import VERSIONS
+from tmesh.fusion.transactions.stages import ABORT
 from tmesh.node.home import Home
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Output, Transfer
@@ -21,14 +22,16 @@ from tmesh.payments.keeper import Keeper
 from tmesh.payments.roster import SwarmRoster
 
 _COMMITS = Topic(Form.COMMIT, 1)
+_VERSION = 2
 _BLOCKS_PER_WRITE = 1000
 
 
 def write_history(folders: Sequence[Path], blocks: int) -> None:
-    """Write so many blocks into each folder. Each commits one payment that leaves one more coin."""
+    """Write so many blocks of version 2 into each folder. Each pays once, and adds one coin."""
     homes = [Home(folder) for folder in folders]
     roster = SwarmRoster(homes[0].swarm.geneses)
     voters = [home.signer for home in homes][: roster.teams[""].quorum]
+    kind = KINDS[VERSIONS[_VERSION].kind]
     owner = Signer.generate(0)
     coin = Output(owner.public, "credit", blocks + 1, owner.public)
     transfer = Transfer([], [coin])
@@ -36,10 +39,10 @@ def write_history(folders: Sequence[Path], blocks: int) -> None:
         keeper = Keeper(roster, voters[0].public, file)
         state = keeper.replicas[""].state
         for number in range(1, blocks + 1):
-            entries = (transfer.sign(roster.swarm_id, [owner.secret]),) if number < blocks else ()
-            agenda = Agenda(entries)
-            header = BlockHeader(state.tip, (COMMIT,) * state.tip.size, agenda.root, len(entries))
-            value = Value.from_answer(KINDS["block"], LedgerBlock(header, agenda), backed=True)
+            agenda = Agenda((transfer.sign(roster.swarm_id, [owner.secret]),))
+            verdicts = (ABORT,) * state.tip.size  # the next block skips a marked commit
+            header = BlockHeader(state.tip, verdicts, agenda.root, 1, marks=1, version=_VERSION)
+            value = Value.from_answer(kind, LedgerBlock(header, agenda), backed=True)
             votes = (sign_item(voter, state.slot, _COMMITS, value.digest) for voter in voters)
             signed = {vote.author: vote.signature for vote in votes}
             certificate = SlotCertificate.assemble(state.slot, _COMMITS, value, signed)
