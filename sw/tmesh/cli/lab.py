@@ -11,6 +11,7 @@ import typer
 from typer.core import TyperCommand, TyperGroup
 
 from tmesh.cli.option_groups import GroupedCommand
+from tmesh.cli.quick_command import QuickGroup
 
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
@@ -51,7 +52,7 @@ class LabGroup(TyperGroup):
         return self._listed
 
 
-class RootGroup(TyperGroup):
+class RootGroup(QuickGroup):
     """The command `tmesh`, under which the lab's commands also work, unlisted."""
 
     #: For each further command, the function that loads it.

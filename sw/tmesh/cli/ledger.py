@@ -11,6 +11,7 @@ import typer
 from tmesh.cli.entry import Interrupted, is_output_lost
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, check_outputs
+from tmesh.cli.quick_command import QuickCommand
 from tmesh.support.text import escape_controls, format_json
 
 _KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
@@ -46,7 +47,7 @@ _DEFAULT_TIMEOUT = 60.0
 ledger = typer.Typer(no_args_is_help=True, help="The swarm's ledger of transfers.")
 
 
-@ledger.command()
+@ledger.command(cls=QuickCommand)
 def issue(
     folder: Folder,
     amount: Amount,
@@ -74,7 +75,7 @@ def issue(
     _report_commit(result, folder, receipt, as_json)
 
 
-@ledger.command()
+@ledger.command(cls=QuickCommand)
 def pay(
     folder: Folder,
     amount: Amount,
@@ -104,7 +105,7 @@ def pay(
     _report_commit(result, folder, receipt, as_json)
 
 
-@ledger.command()
+@ledger.command(cls=QuickCommand)
 def balance(folder: Folder, owner: Owner = None, as_json: AsJson = False) -> None:
     """Print the node's total of each asset."""
     from tmesh.cli.ledger_lines import KeyLabels

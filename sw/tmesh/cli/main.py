@@ -11,6 +11,7 @@ from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
 from tmesh.cli.lab import LabGroup, RootGroup, build_command
 from tmesh.cli.option_groups import GroupedCommand
 from tmesh.cli.options import print_warning
+from tmesh.cli.quick_command import QuickGroup
 from tmesh.support.deprecation import report_deprecations
 from tmesh.support.errors import InvalidInput
 
@@ -51,7 +52,9 @@ def _load_group(name: str) -> Any:
     By default, Typer would truncate these descriptions.
     """
     source = pkgutil.resolve_name(f"tmesh.cli.{name}:{name}")
-    group = typer.Typer(name=name, help=_GROUPS[name], no_args_is_help=True, rich_markup_mode=None)
+    group = typer.Typer(
+        name=name, cls=QuickGroup, help=_GROUPS[name], no_args_is_help=True, rich_markup_mode=None
+    )
     group.registered_callback = source.registered_callback
     group.registered_commands += source.registered_commands
     if name == "node":

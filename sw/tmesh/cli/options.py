@@ -82,7 +82,9 @@ def note_older_design(older: str, present: str, *arguments: object, **options: o
 
 def note_older_ledger() -> None:
     """Say on standard error that a new ledger has version 1."""
-    notes.out("tmesh: this ledger has version 1. For the faster version 2, give --ledger-version 2")
+    _print_note(
+        "tmesh: this ledger has version 1. For the faster version 2, give --ledger-version 2"
+    )
 
 
 def note_older_engine(config: "CoreConfig", device: str, remedy: str) -> bool:

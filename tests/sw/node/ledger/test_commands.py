@@ -219,16 +219,16 @@ import sys
 from tmesh.cli import main
 
 assert main(sys.argv[2:]) == int(sys.argv[1])
-heavy = "asyncio cryptography nacl numba numpy rich tmesh.cli.run tmesh.core tmesh.fusion"
+heavy = "asyncio cryptography nacl numba numpy pydantic rich tmesh.cli.run tmesh.core tmesh.fusion"
 print(sorted(sys.modules.keys() & heavy.split()))
 """
 
 
 def test_issue_pay_and_balance_load_no_heavy_module(tmp_path):
-    (folder,) = testnet.folders(tmp_path, 1, find_free_ports(1), ledger=True)
+    (folder,) = testnet.folders(tmp_path, 1, find_free_ports(1), ledger_version=2)
     commands = [
         ("issue", "9 credit", 0),
-        ("pay", f"2 credit --to 0 --issuer 0 --receipt {tmp_path / 'paid'}", 0),
+        ("pay", f"2 credit --to 0 --issuer 0 --timeout 500 --receipt {tmp_path / 'paid'}", 0),
         ("pay", "10 credit --to 0 --json", 1),
         ("balance", "--owner 0", 0),
     ]
