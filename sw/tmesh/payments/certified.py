@@ -109,9 +109,11 @@ class CertifiedBlocks:
                 if (team, number) not in self._whole or len(self._votes[team, number]) > 1:
                     ends[team] = number
                     break
-                (digest,) = self._votes[team, number]
+                ((digest, ballots),) = self._votes[team, number].items()
                 if (header := self._headers.get((team, number, digest))) is not None:
-                    if offence := find_break(header, tip, version):
+                    oldest, _ = min(ballots)
+                    own_version = self._roster.geneses[oldest].ledger_version
+                    if offence := find_break(header, tip, version, own_version):
                         breaks[team, number] = f"it {offence}"
                     tip, version = build_tip(header, digest), max(version, header.version)
         return ends, breaks

@@ -9,7 +9,6 @@ from tmesh.consensus.finality.slot import LEDGER_SUFFIX, Deciders, Slot
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.wire.bitmasks import bits
-from tmesh.fusion import Value
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.payments.routes import RouteMap
 from tmesh.support.errors import InvalidCertificate, NotSupported
@@ -17,8 +16,6 @@ from tmesh.support.errors import InvalidCertificate, NotSupported
 NO_LEDGER = (
     "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger-version 2` proposes one"
 )
-
-_VERSIONS_BY_KIND = {version.kind: number for number, version in VERSIONS.items()}
 
 
 class SwarmRoster:
@@ -67,21 +64,17 @@ class SwarmRoster:
     def find_generation(self, certificate: SlotCertificate) -> int:
         """Return the index of the genesis whose members certified a block.
 
-        Raises `InvalidCertificate` if none did.
+        Raises `InvalidCertificate` if none did. A genesis without the rule `ledger` does not count,
+        since any one of its members could have had a ledger's slot decided.
         """
         return self.check_votes(certificate, self.generations)
 
     def check_votes(self, certificate: SlotCertificate, generations: Iterable[int]) -> int:
-        """Return the first of `generations` that certified a block. Raises `InvalidCertificate`.
-
-        No generation certifies a block of a later version than its own. So a genesis without the
-        rule `ledger` never counts: any one of its members could have had a ledger's slot decided.
-        """
-        version = find_version(certificate.verdict) or 1
-        for generation in generations if find_team(certificate.slot) in self.teams else ():
-            genesis = self.geneses[generation]
-            if genesis.ledger_version >= version and _has_certified(genesis, certificate):
-                return generation
+        """Return the first of `generations` that certified a block. Raises `InvalidCertificate`."""
+        if find_team(certificate.slot) in self.teams:
+            for generation in generations:
+                if _has_certified(self.geneses[generation], certificate):
+                    return generation
         raise InvalidCertificate("no quorum of its team has signed the block")
 
     def name_generation(self, certificate: SlotCertificate) -> int | None:
@@ -124,11 +117,6 @@ def find_team(slot: Slot) -> str | None:
     if not slot.is_of_ledger:
         return None
     return slot.resource.removesuffix(LEDGER_SUFFIX).decode(errors="surrogateescape")
-
-
-def find_version(value: Value) -> int | None:
-    """Return the version of a block's rules, or None for a value of another kind."""
-    return _VERSIONS_BY_KIND.get(value.kind)
 
 
 def _has_certified(genesis: Genesis, certificate: SlotCertificate) -> bool:

@@ -11,7 +11,7 @@ from tmesh.fusion.blocks.kind import LedgerBlock
 from tmesh.fusion.transactions.stages import COMMIT, UNDECIDED, Verdict
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
-from tmesh.payments.roster import SwarmRoster, find_version, name_slot
+from tmesh.payments.roster import SwarmRoster, name_slot
 from tmesh.payments.store import BlockChanges, TeamStore
 from tmesh.payments.transfers import Coin, Transfer, name_outputs
 from tmesh.payments.validity import Validator, ValidTransfer, number_claims
@@ -154,10 +154,9 @@ class TeamState:
     def _list_changes(self, block: LedgerBlock) -> BlockChanges:
         """Check a block's commits once more, and list their effects. Raises `BrokenBlock`."""
         header = block.header
-        if offence := find_break(header, self.tip, self._header.version):
+        if offence := find_break(header, self.tip, self._header.version, self._roster.version):
             raise BrokenBlock(f"slot {self.slot.number} {offence}")
         assert len(header.verdicts) == len(self.agenda.entries), "the tip fixes their number"
-        assert not header.marks or header.version == self._roster.version, "see `check_new`"
         checked = self.check_agenda(header.version)
         commits: list[tuple[bytes, int]] = []
         spent: list[bytes] = []
@@ -229,7 +228,7 @@ class TeamState:
 def read_block(certificate: SlotCertificate) -> LedgerBlock | None:
     """Return the backed block that a certificate holds, or None if its slot is void."""
     value = certificate.verdict
-    return value.answer if find_version(value) and value.backed else None
+    return value.answer if isinstance(value.answer, LedgerBlock) and value.backed else None
 
 
 def build_tip(header: BlockHeader, digest: bytes) -> Tip:
@@ -237,8 +236,13 @@ def build_tip(header: BlockHeader, digest: bytes) -> Tip:
     return Tip(header.parent.height + 1, digest, header.root, header.size)
 
 
-def find_break(header: BlockHeader, tip: Tip, last_version: int) -> str | None:
-    """Say why a block cannot follow the block `tip` of `last_version`, or return None if it can."""
+def find_break(header: BlockHeader, tip: Tip, last_version: int, own_version: int) -> str | None:
+    """Say why a block cannot follow `tip`, or return None if it can.
+
+    `last_version` is the version of that block, and `own_version` that of the members.
+    """
     if header.parent != tip:
         return "does not continue the last block"
-    return "goes back to an older version" if header.version < last_version else None
+    if header.version < last_version:
+        return "goes back to an older version"
+    return "has a later version than its members" if header.version > own_version else None
