@@ -169,19 +169,25 @@ def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
     return digests
 
 
-def encode_block() -> list[str]:
-    """Encode the reports of a full block with distinct beliefs, in hexadecimal."""
+def encode_block() -> dict[str, list[str]]:
+    """Encode the reports of a full block with distinct beliefs in hexadecimal, for each version."""
     from tests.sw.fusion.blocks.full_block import encode_reports
 
-    return [report.hex() for report in encode_reports().values()]
+    return {
+        f"full block of version {version}": [own.hex() for own in encode_reports(version).values()]
+        for version in (1, 2)
+    }
 
 
-def hash_block(encoded: list[str]) -> dict[str, str]:
-    """Collapse the reports of a block on `model`, and return its digest."""
-    reports = dict(enumerate(map(bytes.fromhex, encoded)))
-    fused = collapse(reports, len(reports), 1, open_device("model", "ecpix5-tensor"))
-    assert fused.backed
-    return {"full block": fused.verdict.digest.hex()}
+def hash_block(blocks: dict[str, list[str]]) -> dict[str, str]:
+    """Collapse the reports of each block on `model`, and return the digests."""
+    digests = {}
+    for name, encoded in blocks.items():
+        reports = dict(enumerate(map(bytes.fromhex, encoded)))
+        fused = collapse(reports, len(reports), 1, open_device("model", "ecpix5-tensor"))
+        assert fused.backed
+        digests[name] = fused.verdict.digest.hex()
+    return digests
 
 
 def hash_relaxations(*, tuned: bool) -> dict[str, str]:

@@ -43,6 +43,7 @@ COMMISSION = (
     "sw/fusion/blocks",
     "sw/payments/test_validity.py",
     "sw/payments/test_vectors.py",
+    "sw/payments/test_vouching.py",
     "sw/node/ledger/test_calls.py::test_a_double_spend_through_two_nodes_commits_once",
     # Teams
     "sw/consensus/teams",

@@ -68,9 +68,10 @@ def test_more_transactions_than_a_request_holds_block_no_catch_up(is_old, tmp_pa
 
 
 @contextlib.asynccontextmanager
-async def run_old_node(folder):
-    """Run the release in a process, and yield a client once it answers."""
-    environment = os.environ | {"PYTHONPATH": str(unpack_release(RELEASE) / "sw")}
+async def run_release(folder, release=RELEASE):
+    """Run a release's node, or for None this tree's. Yield a client once it answers."""
+    tree = ROOT if release is None else unpack_release(release)
+    environment = os.environ | {"PYTHONPATH": str(tree / "sw")}
     command = [sys.executable, "-m", "tmesh", "node", "start", folder]
     with subprocess.Popen(command, env=environment) as process:
         try:
@@ -95,7 +96,7 @@ def test_a_running_old_node_catches_up_and_completes_a_quorum(tmp_path, monkeypa
             nodes += await third.enter_async_context(run_nodes(folders[2:]))
             await decide_many(nodes, PAYMENT, range(10))
             await decide_many(nodes, "east", range(10, 20))
-            async with run_old_node(old_folder) as old:
+            async with run_release(old_folder) as old:
                 with pytest.raises(tmesh.InvalidInput, match="kind"):
                     old.decide("coin", PAYMENT)
                 await await_condition(lambda: old.status()["certificates"] == 10)

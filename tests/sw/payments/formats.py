@@ -14,7 +14,6 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 #: The first byte of a report or a value, by the version of the rules.
 CODES = {1: 131, 2: 132}
 VERSIONS = {code: version for version, code in CODES.items()}
-BLOCK = CODES[1]
 UNDECIDED, COMMIT, ABORT = range(3)
 COMMIT_VOTE = 2
 LEDGER_SUFFIX = b"\xffledger"

@@ -1,18 +1,30 @@
 """An entry reaches a team that its sender is not in, and a flood of them displaces nothing."""
 
+import cbor2
 import pytest
 
 from tmesh.fusion.blocks.agenda import MAX_AGENDA_BYTES, MAX_ENTRY_BYTES
 from tmesh.payments import Cause, Refused
-from tmesh.payments.forwarding import MAX_FORWARDED
+from tmesh.payments.forwarding import MAX_FORWARDED, SUBSCRIPTION_PERIODS
+from tmesh.payments.keeper import Keeper
 from tmesh.payments.logs import LedgerMessage, encode_message
+from tmesh.support.errors import InvalidInput
 
 from .attacks import pad_proofs
-from .bench import ISSUER, KEYS, TEAM_GENESIS, Bench, credit
+from .bench import (
+    ISSUER,
+    KEYS,
+    SECOND_TEAM_GENESIS,
+    TEAM_GENESIS,
+    TEAMS,
+    Bench,
+    credit,
+    make_genesis,
+)
 
 
-def make_member(agent, follows_all=False):
-    return Bench(TEAM_GENESIS, me=KEYS[agent], follows_all=follows_all)
+def make_member(agent, follows_all=False, genesis=TEAM_GENESIS):
+    return Bench(genesis, me=KEYS[agent], follows_all=follows_all)
 
 
 def make_issue(sender, team="c", keys=(ISSUER,)):
@@ -86,3 +98,129 @@ def test_long_entries_of_guests_leave_room_for_the_members_own():
             target.hear(wrap(pad_proofs(entry, MAX_ENTRY_BYTES - entry.size - 2)), 6)
     target.keeper.submit(make_issue(target), "c")
     assert sum(entry.size for entry in target.replica.queue) <= MAX_AGENDA_BYTES
+
+
+# The rule "Own entries first"
+
+
+def test_a_member_lists_its_own_entries_before_earlier_ones_of_guests():
+    target = make_member(7)
+    first, second, own = (make_issue(target) for _ in range(3))
+    for entry in first, second:
+        target.hear(wrap(entry), 6)
+    target.keeper.submit(own, "c")
+    assert target.replica.build_evidence([]).entries == (own, first, second)
+    target.keeper.submit(second, "c")
+    assert target.replica.build_evidence([]).entries == (own, second, first)
+
+
+# The rule "Signed forwarding"
+
+
+def make_signing_members(*agents):
+    return [make_member(agent, genesis=SECOND_TEAM_GENESIS) for agent in agents]
+
+
+def test_a_signed_entry_reaches_its_team_and_a_relay_drops_repeats_and_older_periods():
+    sender, relay, target = make_signing_members(0, 4, 7)
+    entry = make_issue(sender)
+    (first,) = sender.keeper.submit(entry, "c")
+    (second,), (third,) = sender.keeper.start_period(), sender.keeper.start_period()
+    heard = [len(relay.hear(sent.frame, 3)) for sent in (second, second, first, third)]
+    assert heard == [1, 0, 0, 1]
+    target.hear(third.frame, 6)
+    assert list(target.replica.queue) == [entry]
+
+
+def test_the_number_of_a_period_grows_across_a_restart():
+    sender, relay = make_signing_members(0, 4)
+    entry = make_issue(sender)
+    sender.keeper.submit(entry, "c")
+    for _ in range(5):
+        (sent,) = sender.keeper.start_period()
+    assert relay.hear(sent.frame, 3)
+    sender.restart()
+    (sent,) = sender.keeper.submit(entry, "c")
+    assert relay.hear(sent.frame, 3)
+
+
+def test_a_liars_junk_uses_up_only_its_own_share_behind_an_honest_neighbour():
+    liar, owner, relay = make_signing_members(0, 1, 4)
+    relayed = 0
+    for _ in range(20):
+        for _ in range(MAX_FORWARDED):
+            junk = make_issue(liar, keys=[])
+            relayed += len(relay.hear(liar.keeper.submit(junk, "c")[0].frame, 3))
+            liar.keeper.withdraw(junk, "c")
+        liar.keeper.start_period()
+    assert MAX_FORWARDED <= relayed <= 3 * MAX_FORWARDED
+    (sent,) = owner.keeper.submit(make_issue(owner), "c")
+    assert relay.hear(sent.frame, 3)
+
+
+def test_a_forged_period_is_refused_and_does_not_silence_its_victim():
+    sender, relay = make_signing_members(0, 4)
+    (sent,) = sender.keeper.submit(make_issue(sender), "c")
+    kind, author, _, *rest = cbor2.loads(sent.frame)
+    with pytest.raises(InvalidInput, match="agent 0 has not signed"):
+        relay.hear(cbor2.dumps([kind, author, 2**63, *rest]), 3)
+    assert relay.hear(sent.frame, 3)
+
+
+def test_a_removed_member_gets_an_entry_listed_only_through_a_present_one():
+    members = [KEYS[13], *KEYS[1:13]]
+    geneses = (
+        SECOND_TEAM_GENESIS,
+        make_genesis(members, TEAMS, previous=SECOND_TEAM_GENESIS.id, ledger=2),
+    )
+    (earlier,) = make_signing_members(0)
+    entry = make_issue(earlier)
+    target, friend = (Bench(*geneses, me=KEYS[agent]) for agent in (7, 1))
+    for message in wrap(entry), earlier.keeper.submit(entry, "c")[0].frame:
+        with pytest.raises(InvalidInput):
+            target.hear(message, 6)
+    assert not target.replica.queue
+    with pytest.raises(Refused, match="let a member submit it"):
+        Keeper(target.roster, KEYS[0], earlier.store).submit(entry, "c")
+    target.hear(friend.keeper.submit(entry, "c")[0].frame, 6)
+    assert list(target.replica.queue) == [entry]
+
+
+def test_a_member_cannot_forward_entries_into_its_own_team():
+    liar, target = make_signing_members(8, 7)
+    (sent,) = liar.keeper.forwarder.add(make_issue(liar), "c")
+    assert not target.hear(sent.frame, 8)
+    assert not target.replica.queue
+
+
+# The rule "Two routes", for the blocks of a former team
+
+
+@pytest.mark.parametrize("ledger", [True, 2])
+def test_a_route_carries_a_former_teams_blocks_while_their_owner_has_coins_there(ledger):
+    first = make_genesis(KEYS[:13], TEAMS, ledger=ledger)
+    moved = TEAMS | {"a": [1, 2, 3, 12], "c": [0, 6, 7, 8, 9]}
+    geneses = first, make_genesis(KEYS[:13], moved, previous=first.id, ledger=ledger)
+    keeper, owner, relay = (
+        Bench(*geneses, me=KEYS[agent], follows_all=False) for agent in (1, 0, 4)
+    )
+
+    def is_fetching(member):
+        return bool(member.hear(keeper.keeper.logs.build_heartbeat(), 3))
+
+    def list_subscriptions():
+        sent = (message for message in owner.keeper.start_period() if hasattr(message, "frame"))
+        return [each.frame for each in sent if each.frame[1] == LedgerMessage.SUBSCRIPTION]
+
+    keeper.issue(credit(1, KEYS[0], "a"))
+    assert not is_fetching(relay)
+    assert not list_subscriptions()
+    for number in range(2):
+        owner.keeper.add_certificate(keeper.state.load_certificate(number))
+    owner.advance()
+    (subscription,) = list_subscriptions()
+    assert relay.hear(subscription, 6)
+    assert is_fetching(relay)
+    for _ in range(SUBSCRIPTION_PERIODS):
+        relay.keeper.start_period()
+    assert not is_fetching(relay)

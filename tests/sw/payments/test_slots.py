@@ -1,4 +1,4 @@
-"""Rules 1, 2, 4, 7 and 10: the slots of a ledger, and when a member reports in them."""
+"""The rules "Reports" and "Void slots": the slots of a ledger, and when a member reports."""
 
 import contextlib
 

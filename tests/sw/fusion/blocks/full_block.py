@@ -29,5 +29,19 @@ def build_evidence():
     return evidence
 
 
-def encode_reports():
-    return {author: encode_evidence(own, author) for author, own in enumerate(build_evidence())}
+def add_vouches(evidence, author):
+    """Return the report in version 2, where an entry can be the rival of its two neighbours.
+
+    Each witness omits some vouches, so that the marked entries must keep their vouchers in common.
+    """
+    claims = [own and (place // 2, (place + 1) // 2) for place, own in enumerate(evidence.claims)]
+    entries = [SignedTransfer(draw_bytes(f"0: {i}", 54), b"") for i in range(16)]
+    vouched = [entry.leaf for place, entry in enumerate(entries) if place % 8 != author + 2]
+    return evidence._replace(claims=claims, vouched=tuple(vouched), version=2)
+
+
+def encode_reports(version=1):
+    return {
+        author: encode_evidence(own if version == 1 else add_vouches(own, author), author)
+        for author, own in enumerate(build_evidence())
+    }

@@ -8,17 +8,17 @@ from tests.sw.node import swarms
 from tmesh import Node
 
 
-def make_swarm(place, count=4, **rules):
-    return swarms.make_swarm(place, count, ledger=True, **rules)
+def make_swarm(place, count=4, ledger=True, **rules):
+    return swarms.make_swarm(place, count, ledger=ledger, **rules)
 
 
 @contextlib.asynccontextmanager
-async def running(folders, judges=None):
+async def running(folders, judges=None, **options):
     """Run the nodes of some folders. `judges` has one callback for all, or a list."""
     judges = judges if isinstance(judges, list) else [judges] * len(folders)
     async with contextlib.AsyncExitStack() as stack:
         nodes = [
-            await stack.enter_async_context(Node(folder, judge=judge))
+            await stack.enter_async_context(Node(folder, judge=judge, **options))
             for folder, judge in zip(folders, judges, strict=True)
         ]
         await asyncio.sleep(0.7)
