@@ -589,11 +589,15 @@ class SectionAgent:
 
         They may have fused another value. If they had to ask, their next reports would be late too.
         """
-        if included := instance.section.closed_with:
-            gossip = Gossip(certificate.slot, rank=FINAL, certificate=certificate.encoded)
-            others = instance.scope.deciders.members & ~(1 << self.me)
-            for neighbour in bits(self._scope.neighbours & others & ~included):
-                self._reply(neighbour, gossip)
+        scope, section = self._scope, instance.section
+        if not section.closed_with:
+            return
+        left_out = instance.scope.deciders.members & ~section.closed_with & ~(1 << self.me)
+        if scope.station is not None:  # copies for a dead neighbour would fill the shared channel
+            left_out &= ~(section.were_absent & scope.absent)
+        gossip = Gossip(certificate.slot, rank=FINAL, certificate=certificate.encoded)
+        for neighbour in bits(scope.neighbours & left_out):
+            self._reply(neighbour, gossip)
 
     def _watch_left_out(self, instance: Instance) -> None:
         """Note the members that a final slot has left out, and pass on their signs of life."""

@@ -35,6 +35,8 @@ class Section:
         self.witnesses = 0
         #: The bitmask of the authors that the section covered when it closed; 0 before.
         self.closed_with = 0
+        #: The bitmask of the members that were already absent when the section closed.
+        self.were_absent = 0
         self.window_started = False
         self._expected = scope.deciders.members
         #: The members that were absent when the window started, and have not been heard since.
@@ -209,6 +211,7 @@ class Section:
             return False
         self._is_short = False
         self.closed_with = covered
+        self.were_absent = self._scope.agent.absent
         self._note_absent(deciders.members & ~covered & ~(1 << self._scope.me))
         return True
 

@@ -12,7 +12,7 @@ from tmesh.consensus.sections import Finalised, SectionAgent
 from tmesh.consensus.sections.effects import Asked
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.payments.keeper import BeliefsWanted, Keeper, SlotApplied
+from tmesh.payments.keeper import BeliefsWanted, Keeper, ReceiptArrived, SlotApplied
 from tmesh.payments.roster import find_team
 from tmesh.payments.state import TransferResult
 from tmesh.payments.validity import ValidTransfer
@@ -37,11 +37,15 @@ class LedgerUsers(Protocol):
     def note_result(self, agent: int, result: TransferResult) -> None:
         """Hear of a verdict that an agent has applied."""
 
+    def note_receipt(self, agent: int, transfer_id: bytes) -> None:
+        """Hear that an agent has stored the receipt of another team's transfer."""
+
 
 class LedgerSimulation(SectionSimulation):
     """Runs a `Keeper` beside each agent. Set `keepers` and `users` before the first step.
 
-    The keepers work at the end of each batch of events, and take no simulated time.
+    The keepers work at the end of each batch of events, and take no simulated time. The users'
+    beliefs do not depend on the order of the transfers, so their judges opt in to vouching.
     """
 
     keepers: Mapping[int, Keeper]
@@ -117,6 +121,8 @@ class LedgerSimulation(SectionSimulation):
                 for result in results:
                     self.users.note_result(agent, result)
                 self.plan_advance(agent)
+            case ReceiptArrived(receipt):
+                self.users.note_receipt(agent, receipt.id)
             case _:
                 super()._handle_effect(agent, effect)
 

@@ -4,7 +4,7 @@ import contextlib
 import functools
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.genesis import SectionRules
@@ -13,7 +13,7 @@ from tmesh.consensus.sections.records import JournalEntry
 from tmesh.core.devices import Device
 from tmesh.fusion.counting import BLOCKS
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments.keeper import Keeper, ReceiptArrived
+from tmesh.payments.keeper import Keeper
 from tmesh.payments.roster import SwarmRoster
 from tmesh.payments.state import TransferResult
 from tmesh.payments.store import LogId
@@ -35,21 +35,10 @@ if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
 
 
-class _MarketSimulation(LedgerSimulation):
-    """Also tells the market of each receipt that arrives."""
-
-    users: SimulatedMarket
-
-    def _handle_effect(self, agent: int, effect: Any) -> None:
-        if isinstance(effect, ReceiptArrived):
-            self.users.note_receipt(agent, effect.receipt.id)
-        super()._handle_effect(agent, effect)
-
-
 class LedgerWorld(SwarmWorld):
     """Builds a swarm whose agents keep their ledgers in memory. It runs once."""
 
-    simulation_class = _MarketSimulation
+    simulation_class = LedgerSimulation
     simulation: LedgerSimulation
 
     def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
