@@ -40,15 +40,27 @@ class Reader:
 
     def read_bytes(self, name: str, size: int) -> bytes:
         """Read exactly `size` bytes."""
-        field = self._data[self._position : self._position + size]
-        if len(field) < size:
+        start = self._position
+        end = self._position = start + size
+        if end > len(self._data):
             raise InvalidInput(f"{name} is cut short at byte {len(self._data)}")
-        self._position += size
-        return field
+        return self._data[start:end]
+
+    def read_counted(self, name: str, least: int, most: int, unit: int = 1) -> bytes:
+        """Read a byte with a count from `least` to `most`, and that many times `unit` bytes."""
+        data, start = self._data, self._position + 1
+        count = data[start - 1] if start <= len(data) else least
+        if not least <= count <= most:
+            raise InvalidInput(f"the length of {name} must be from {least} to {most}, not {count}")
+        end = self._position = start + count * unit
+        if end > len(data):
+            raise InvalidInput(f"{name} is cut short at byte {len(data)}")
+        return data[start:end]
 
     def read_unsigned(self, name: str, size: int, least: int, most: int) -> int:
         """Read a big-endian integer of `size` bytes, which must lie between `least` and `most`."""
-        return _check_range(name, int.from_bytes(self.read_bytes(name, size)), least, most)
+        number = int.from_bytes(self.read_bytes(name, size))
+        return number if least <= number <= most else _check_range(name, number, least, most)
 
     def read_flag(self, name: str) -> bool:
         """Read a byte that is 0 or 1."""

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
@@ -25,6 +26,10 @@ _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 
 # Trails are longer and slow to read. This cache holds three ticks of 160 robots, in at most 20 MB.
 _CACHED_TRAILS, _TRAIL_CODE = 512, bytes([TRAIL_CODE])
+
+# A ledger reads each report three or four times. This cache holds a team's slot, in at most 10 MB.
+_CACHED_BLOCKS = 32
+_BLOCK_CODES = tuple(bytes([version.code]) for version in VERSIONS.values())
 
 
 def encode_evidence(evidence: AgentEvidence | None, author: int) -> bytes:
@@ -92,8 +97,12 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
     if not isinstance(encoded, bytes):
         raise InvalidInput(f"a report must be bytes, not {type(encoded).__name__}")
     checks.integer("author", author, 0, agents - 1)
-    parse = _parse_cached_report if len(encoded) <= _MAX_CACHED_BYTES else _parse_report
-    kind, report = (_parse_cached_trail if is_trail(encoded) else parse)(encoded)
+    if is_trail(encoded):
+        kind, report = _parse_cached_trail(encoded)
+    elif len(encoded) <= _MAX_CACHED_BYTES:
+        kind, report = _parse_cached_report(encoded)
+    else:
+        kind, report = (_parse_cached_block if is_block(encoded) else _parse_report)(encoded)
     kind.check_reading(report.reading, author, agents)
     return kind, report
 
@@ -101,6 +110,11 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
 def is_trail(report: bytes) -> bool:
     """Tell whether a report is of the kind trail."""
     return report.startswith(_TRAIL_CODE)
+
+
+def is_block(report: bytes) -> bool:
+    """Tell whether a report is on a ledger's block, in any version."""
+    return report.startswith(_BLOCK_CODES)
 
 
 def name_kind(evidence: AgentEvidence | None) -> str | None:
@@ -163,4 +177,5 @@ def _parse_report(encoded: bytes) -> tuple[AnyKind, Report[Any]]:
 
 _parse_cached_report = functools.lru_cache(maxsize=_CACHED_REPORTS)(_parse_report)
 _parse_cached_trail = functools.lru_cache(maxsize=_CACHED_TRAILS)(_parse_report)
+_parse_cached_block = functools.lru_cache(maxsize=_CACHED_BLOCKS)(_parse_report)
 _read_cached_favourite = functools.lru_cache(maxsize=_CACHED_REPORTS)(_read_favourite)

@@ -12,7 +12,7 @@ from tmesh.consensus.wire import Signer
 from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
 from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.blocks.versions import VERSIONS
-from tmesh.fusion.reports import decode_report
+from tmesh.fusion.reports import decode_report, is_block
 from tmesh.payments.forwarding import FORWARDED, Forwarder
 from tmesh.payments.logs import LogSync, decode_message
 from tmesh.payments.receipts import Receipt
@@ -33,8 +33,6 @@ _MAX_GUEST_BYTES = 1 << 15
 
 #: One slot in this many awaits the silent members too, so that none is left out for good.
 ROLL_CALL_SLOTS = 64
-
-_BLOCK_CODES = frozenset(version.code for version in VERSIONS.values())
 
 
 @dataclasses.dataclass(frozen=True)
@@ -370,4 +368,4 @@ def fits_slot(slot: Slot, report: bytes, version: int) -> bool:
         return True
     if slot.is_of_ledger:
         return version > 0 and report[0] == VERSIONS[version].code
-    return report[0] not in _BLOCK_CODES
+    return not is_block(report)

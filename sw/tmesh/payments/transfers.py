@@ -1,6 +1,7 @@
 """Transfers: each spends earlier outputs and makes new ones. Their bytes, and their signatures."""
 
 import reprlib
+import struct
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, Self
 
@@ -23,6 +24,9 @@ NEVER = (1 << 64) - 1
 OUTPUT_ID_BYTES = DIGEST_BYTES + 1
 
 _NUMBER_BYTES = 8
+_NUMBERS = struct.Struct(">QQ")
+_INPUT = struct.Struct(f"{OUTPUT_ID_BYTES}s")
+_SIGNED = struct.Struct(f"{KEY_BYTES}s{SIGNATURE_BYTES}s")
 _RECEIPT_LENGTH_BYTES = 2
 _DOMAIN = b"tmesh transfer 1"
 
@@ -62,7 +66,7 @@ class Output(NamedTuple):
         issuer = reader.read_bytes("an issuer", KEY_BYTES)
         asset = _read_text(reader, "an asset's name", 1, MAX_LABEL_BYTES)
         amount = reader.read_unsigned("an amount", _NUMBER_BYTES, 1, MAX_AMOUNT)
-        owner = reader.read_bytes("an owner", KEY_BYTES * reader.read_flag("the flag of an owner"))
+        owner = reader.read_counted("an owner", 0, 1, KEY_BYTES)
         return cls(issuer, asset, amount, owner, _read_text(reader, "a team"))
 
 
@@ -138,12 +142,11 @@ class Transfer(NamedTuple):
         """Invert `encode`. Raises `InvalidInput` for any other bytes."""
         reader = Reader(octets("transfer", body))
         team = _read_text(reader, "the team")
-        expiry = reader.read_unsigned("the expiry", _NUMBER_BYTES, 0, NEVER)
-        nonce = reader.read_unsigned("the nonce", _NUMBER_BYTES, 0, NEVER)
-        count = reader.read_unsigned("the number of inputs", 1, 0, MAX_ENDS)
-        inputs = tuple(reader.read_bytes("an input", OUTPUT_ID_BYTES) for _ in range(count))
+        expiry, nonce = _NUMBERS.unpack(reader.read_bytes("the expiry or nonce", _NUMBERS.size))
+        field = reader.read_counted("the list of inputs", 0, MAX_ENDS, OUTPUT_ID_BYTES)
+        inputs = tuple([name for (name,) in _INPUT.iter_unpack(field)])
         count = reader.read_unsigned("the number of outputs", 1, 0, MAX_ENDS)
-        outputs = tuple(Output.read(reader) for _ in range(count))
+        outputs = tuple([Output.read(reader) for _ in range(count)])
         memo = _read_text(reader, "the memo")
         reader.check_end()
         _check_ends(inputs, outputs)
@@ -170,10 +173,8 @@ class Proofs(NamedTuple):
     def decode(cls, data: bytes) -> Self:
         """Read the output of `encode`, and check no signature. Raises `InvalidInput`."""
         reader = Reader(data)
-        signatures = {}
-        for _ in range(reader.read_unsigned("the number of signatures", 1, 0, _MAX_SIGNERS)):
-            key = reader.read_bytes("a key", KEY_BYTES)
-            signatures[key] = reader.read_bytes("a signature", SIGNATURE_BYTES)
+        field = reader.read_counted("the list of signatures", 0, _MAX_SIGNERS, _SIGNED.size)
+        signatures = dict(_SIGNED.iter_unpack(field))
         receipts = []
         for _ in range(reader.read_unsigned("the number of receipts", 1, 0, MAX_ENDS)):
             size = int.from_bytes(reader.read_bytes("a receipt", _RECEIPT_LENGTH_BYTES))
@@ -188,7 +189,7 @@ class Proofs(NamedTuple):
 
 def name_outputs(transfer_id: bytes, outputs: Iterable[Output]) -> list[Coin]:
     """Give each of a transfer's `outputs` its id."""
-    return [Coin(transfer_id + bytes([place]), output) for place, output in enumerate(outputs)]
+    return [Coin(transfer_id + place.to_bytes(), output) for place, output in enumerate(outputs)]
 
 
 def split_output_id(output_id: bytes) -> tuple[bytes, int]:
@@ -218,6 +219,6 @@ def _encode_text(name: str, text: object, least: int = 0, most: int = MAX_TEXT_B
 
 def _read_text(reader: Reader, name: str, least: int = 0, most: int = MAX_TEXT_BYTES) -> str:
     try:
-        return reader.read_bytes(name, reader.read_unsigned(name, 1, least, most)).decode()
+        return reader.read_counted(name, least, most).decode()
     except UnicodeDecodeError:
         raise InvalidInput(f"{name} is not UTF-8") from None

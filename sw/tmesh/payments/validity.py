@@ -127,8 +127,9 @@ def check_transfer(transfer: Transfer, team: str, roster: SwarmRoster) -> None:
     """Raise `Refused` if no history could let `team` commit the transfer."""
     if transfer.team != team:
         raise Refused(Cause.WRONG_TEAM)
-    if any(output.team not in roster.teams for output in transfer.outputs):
-        raise Refused(Cause.UNKNOWN_TEAM)
+    for output in transfer.outputs:
+        if output.team not in roster.teams:
+            raise Refused(Cause.UNKNOWN_TEAM)
     if len(set(transfer.inputs)) < len(transfer.inputs):
         raise Refused(Cause.REPEATED_INPUT)
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import sqlite3
+from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -42,6 +43,13 @@ COMMIT;
 
 _NUMBER_BYTES = 4
 
+#: The newest unspent outputs stay in memory, since most payments spend a recent one's change.
+_RECENT_OUTPUTS = 4096
+
+#: A full block changes hundreds of scattered pages. A longer write-ahead log copies each page to
+#: the file once for several blocks.
+_LOG_PAGES = 8192
+
 
 class StoredCall(NamedTuple):
     """The arguments of a call of the wallet, and the last transfer that was signed for it."""
@@ -66,6 +74,7 @@ class LedgerFile:
         self._log_ids: dict[LogId, int] = {}
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
+        self._recent = OrderedDict[bytes, Output]()
         address = ":memory:" if path is None else path.absolute().as_uri()
         with self._translate_errors(), contextlib.ExitStack() as stack:
             mode = "?mode=ro" if read_only else ""
@@ -206,6 +215,7 @@ class LedgerFile:
             self._path.chmod(0o600)
         self._file.execute("PRAGMA journal_mode = WAL")
         self._file.execute("PRAGMA synchronous = FULL")
+        self._file.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
         if version == 0:
             self._file.executescript(_SCHEMA)
 
@@ -283,6 +293,8 @@ class _TeamTables:
         return None if row is None else row[0]
 
     def find_output(self, output_id: bytes) -> Output | None:
+        if (recent := self._file._recent.get(output_id)) is not None:
+            return recent if recent.team == self._team else None
         query = f"SELECT {_OUTPUT_COLUMNS} FROM outputs WHERE id = ? AND team = ?"
         row = self._file._find_row(query, output_id, self._team)
         return None if row is None else Output(*row)
@@ -309,3 +321,8 @@ class _TeamTables:
         file._write("INSERT INTO outputs VALUES (?, ?, ?, ?, ?, ?)", outputs)
         file.drop_coins(team, [*changes.spent, *changes.imported])
         file.add_coins(coin for coin in changes.made if coin.output.owner == file.owner)
+        for output_id in changes.spent:
+            file._recent.pop(output_id, None)
+        file._recent.update(changes.made)
+        while len(file._recent) > _RECENT_OUTPUTS:
+            file._recent.popitem(last=False)
