@@ -234,7 +234,7 @@ def test_the_function_takes_certificates_and_reports_its_progress():
     assert merged == tmesh.merge([each.encoded for each in certificates], history)
     assert steps[0][:2] == ("certificates", 1)
     assert steps[-1] == ("transfers", len(merged.sound), len(merged.sound))
-    assert tmesh.merge(certificates[0], history) == tmesh.merge([], history)
+    assert tmesh.merge(certificates[0], history) == tmesh.merge(certificates[:1], history)
     with pytest.raises(InvalidInput, match="is no path and no certificate"):
         tmesh.merge([7], history)
 

@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Literal
 
-from tmesh.consensus.teams.disjoint import are_disjoint
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.agenda import SignedTransfer
@@ -70,7 +69,8 @@ class SimulatedMarket:
     """Makes the requests of the `honest` agents, and implements `LedgerUsers`.
 
     Each of these agents is a *resident* of one of its teams, which keeps all its coins. So each
-    team gets the same load, however many members it shares with others.
+    team gets the same load, however many members it shares with others. With `follows_links`,
+    a link makes two teams neighbours, and not only a common member.
 
     Attributes
     ----------
@@ -89,6 +89,8 @@ class SimulatedMarket:
         signers: Sequence[Signer],
         honest: Sequence[int],
         rng: random.Random,
+        *,
+        follows_links: bool = False,
     ) -> None:
         self._settings = settings
         self._simulation = simulation
@@ -98,7 +100,7 @@ class SimulatedMarket:
         self._keys = self._roster.genesis.keys
         self._bank = Signer(0, rng.randbytes(32))
         self._residents = _assign_residents(self._roster, honest)
-        self._neighbouring = _find_neighbouring(self._roster, list(self._residents))
+        self._neighbouring = _find_neighbouring(self._roster, list(self._residents), follows_links)
         #: The payments whose coins have not arrived, by payee and transfer id.
         self._underway: dict[tuple[int, bytes], TransferRequest] = {}
         self._reserved = set[bytes]()
@@ -270,9 +272,10 @@ class SimulatedMarket:
             self._reserved.difference_update(request.transfer.inputs)
 
 
-def _find_neighbouring(roster: SwarmRoster, teams: Sequence[str]) -> dict[str, list[str]]:
-    """Return for each of some `teams` those that share a member, or a link if all are disjoint."""
-    follows_links = are_disjoint(roster.genesis.teams)
+def _find_neighbouring(
+    roster: SwarmRoster, teams: Sequence[str], follows_links: bool
+) -> dict[str, list[str]]:
+    """Return for each of some `teams` those that share a member, or also a link."""
     neighbouring = {}
     for team in teams:
         reach = members = roster.teams[team].members

@@ -24,7 +24,7 @@ class PaymentSettings(Settings):
     """Payments a second in each team."""
     crossing: Probability = 0.1
     """Share of the payments that go to a neighbouring team, which is one with common members. Among
-    disjoint teams, it is one with a link."""
+    disjoint teams, it is one with a link, unless a scenario of version 1 lists these teams."""
     distant: Probability = 0.0
     """Share of the payments that go to a team beyond the neighbouring ones, if there is one."""
     coins: Annotated[int, Field(ge=1, le=1000)] = 1

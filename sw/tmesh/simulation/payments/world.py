@@ -10,6 +10,7 @@ from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.sections.records import JournalEntry
+from tmesh.consensus.teams.disjoint import are_disjoint
 from tmesh.core.devices import Device
 from tmesh.fusion.counting import BLOCKS
 from tmesh.node.storage.ledger_file import LedgerFile
@@ -56,8 +57,16 @@ class LedgerWorld(SwarmWorld):
         #: By a captured team's prefix: the id of the forged transfer, and the time of the fork.
         self._forks: dict[str, tuple[bytes, float]] = {}
         self.simulation.keepers = self.keepers
+        # In version 1, teams that a scenario lists keep all payments unless they share members.
+        is_built = not scenario.rules.get("teams")
+        follows_links = are_disjoint(self.genesis.teams) and (is_built or self.roster.version > 1)
         self.market = SimulatedMarket(
-            self.settings, self.simulation, self._signers, self._honest, self._rng
+            self.settings,
+            self.simulation,
+            self._signers,
+            self._honest,
+            self._rng,
+            follows_links=follows_links,
         )
         self.market.on_commit = self._fork_if_captured
         self.simulation.users = self.market
