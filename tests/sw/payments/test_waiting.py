@@ -104,3 +104,13 @@ def test_a_member_pushes_a_certificate_only_to_a_neighbour_that_it_has_left_out(
         slot, _ = team.time_issue()
         assert {(source, LAST, slot) for source in range(LAST)} <= set(team.pushed)
         assert {to for _, to, _ in team.pushed} == {LAST}
+
+
+def test_a_replay_of_an_old_report_ends_no_silence(team):
+    slot = team.hosts[0].keeper.replicas[""].state.slot
+    opening = team.sign_opening(LAST, team.hosts[LAST].keeper.replicas[""].build_evidence([]), slot)
+    team.island = {LAST}
+    for _ in range(6):
+        team.time_issue()
+    team.inject_gossip(1, 0, opening, slot=slot)
+    assert team.time_issue()[1] < 2

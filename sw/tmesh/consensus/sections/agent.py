@@ -362,9 +362,9 @@ class SectionAgent:
         if source == self.me or not members >> source & members >> self.me & 1:
             raise InvalidInput("message: it is not between two deciders of its slot")
         self._scope.absent &= ~(1 << source)
-        if slot.id not in self.instances and self._scope.silent.get(slot.resource):
-            self._hear_silent(gossip)
         if slot.id not in self.instances and self._is_final(slot):
+            if self._scope.silent.get(slot.resource):
+                self._hear_silent(gossip)
             self._answer_straggler(source, gossip)
             return
         if slot.id not in self.instances and not self._scope.mandate.admits_slot(slot):
@@ -395,7 +395,10 @@ class SectionAgent:
             instance.relay.spread()
 
     def _hear_silent(self, gossip: Gossip) -> None:
-        """End the silence of members whose items came too late for their slot."""
+        """End the silence of members whose items came too late for their slot.
+
+        A ledger's agent knows only its last few slots as final, so an older replay ends nothing.
+        """
         scope = SlotScope(self._scope, gossip.slot)
         for item in filter(scope.ends_silence, gossip.items):
             scope.check_item(item)

@@ -222,7 +222,7 @@ class Section:
         for member in bits(missing & ~agent.absent):
             agent.misses[member] = agent.misses.get(member, 0) + 1
         agent.absent |= missing
-        if missing and (slot := self._scope.slot).is_of_ledger:
+        if missing and agent.mandate.skips_silent(slot := self._scope.slot):
             agent.silent[slot.resource] = agent.silent.get(slot.resource, 0) | missing
 
     def _find_awaited(self) -> int:
