@@ -176,6 +176,8 @@ def _report_ledger(present: "Swarm | None", swarm: "Swarm") -> None:
     """Tell of a new ledger, or of a new version of its rules."""
     version = swarm.genesis.ledger_version
     present_version = present.genesis.ledger_version if present else 0
+    if version:
+        _warn_of_unreachable_teams(swarm)
     if version == present_version:
         return
     if present and not present_version:
@@ -189,6 +191,22 @@ def _report_ledger(present: "Swarm | None", swarm: "Swarm") -> None:
         note_older_ledger()
     elif present:
         print("note: upgrade all nodes to release 0.13.0 before they approve it", file=sys.stderr)
+
+
+def _warn_of_unreachable_teams(swarm: "Swarm") -> None:
+    """Warn if receipts lack a route, and the nodes do not follow all teams by default."""
+    from tmesh.fusion.blocks.versions import VERSIONS
+    from tmesh.payments.roster import SwarmRoster
+
+    roster = SwarmRoster([swarm.genesis])
+    if len(roster.teams) <= VERSIONS[roster.version].max_followed_teams:
+        return
+    if unreachable := roster.routes.list_unreachable():
+        warning = (
+            f"warning: no common members or listed links lead from {roster.prefixes[0]!r} to "
+            f'{unreachable[0]!r}, so coins may not arrive; give --links, or set follow = "all"'
+        )
+        print(escape_controls(warning), file=sys.stderr)
 
 
 def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:

@@ -57,6 +57,12 @@ class RouteMap:
             self._chains[source, target] = chain or [source, target]
         return self._chains[source, target]
 
+    def list_unreachable(self) -> list[str]:
+        """List the teams that no chain joins to the first team."""
+        first, *others = self._teams
+        linked = functools.partial(self._list_touching, self._reach)
+        return [team for team in others if _find_path(first, team, linked) is None]
+
     def find_carriers(self, source: str, target: str) -> int:
         """Return the bitmask of the members on the routes between two teams, ends included.
 

@@ -251,6 +251,14 @@ def test_an_upgrade_of_the_ledger_changes_nothing_else():
     assert "version" not in read_notes(REPLACE)
 
 
+@pytest.mark.parametrize(("version", "step", "warns"), [(2, 0, True), (2, 1, False), (1, 0, False)])
+def test_over_eight_teams_without_a_route_get_a_warning_in_version_2(version, step, warns):
+    teams = (f'{{prefix = "t{n}", agents = {[*{n % 4, (n + step) % 4}]}}}' for n in range(9))
+    Path("teams.toml").write_text(f"teams = [{', '.join(teams)}]")
+    notes = read_notes(f"{FOUR} --rules teams.toml --ledger-version {version}")
+    assert ("coins may not arrive" in notes) == warns
+
+
 def test_a_swarm_keeps_version_2_of_its_ledger():
     run_genesis(f"{FOUR} --ledger-version 2")
     for options, rules in ("", ""), ("--ledger", ""), ("", "ledger = true"):
