@@ -20,25 +20,28 @@ _SlotName = tuple[str, int]
 
 
 class BlockCommit(NamedTuple):
-    """One commit of one entry, by a block of `version`."""
+    """One commit of one entry, by a block of `version` whose voters are of `generation`."""
 
     team: str
     slot: int
     height: int
     entry: SignedTransfer
     version: int
+    generation: int
 
 
 class CertifiedBlocks:
     """Verified certificates, reduced to their votes, their headers and their agendas.
 
-    The attribute `ignored` has the hashes of the certificates that no team has signed.
+    The attribute `ignored` has the hashes of the certificates that no team has signed, and
+    `receipts` the true receipts within entries.
     """
 
     def __init__(self, roster: SwarmRoster) -> None:
         self._roster = roster
         self._seen = set[bytes]()
         self.ignored = set[bytes]()
+        self.receipts: list[Receipt] = []
         #: By slot, then by digest, then by generation and epoch: the voters' bitmask.
         self._votes = defaultdict[_SlotName, dict[bytes, dict[tuple[int, int], int]]](dict)
         #: The slots with a whole certificate, and not just with a receipt.
@@ -75,6 +78,7 @@ class CertifiedBlocks:
                 certificate = receipt.certificate
                 slot = self._count_votes(certificate, receipt.find_generation(self._roster))
                 headers[*slot, certificate.verdict.digest] = receipt.header
+                self.receipts.append(receipt)
         for (team, number, digest), header in headers.items():
             if len(self._votes[team, number]) > 1:
                 self._headers[team, number, digest] = header
@@ -83,14 +87,15 @@ class CertifiedBlocks:
         """Return the commits by their transfer's id, and the number of those without an agenda."""
         commits = defaultdict[bytes, list[BlockCommit]](list)
         unlisted = 0
-        for (team, number, _), header in sorted(self._headers.items()):
+        for (team, number, digest), header in sorted(self._headers.items()):
             height, judged = header.parent.height + 1, header.parent.size
+            block = header.version, self._find_generation(team, number, digest)
             for place in header.list_commits():
                 root, index = header.parent.root, place
                 if place >= judged:
                     root, index = header.root, place - judged
                 if index < len(agenda := self._agendas.get(root, ())):
-                    commit = BlockCommit(team, number, height, agenda[index], header.version)
+                    commit = BlockCommit(team, number, height, agenda[index], *block)
                     commits[commit.entry.id].append(commit)
                 else:
                     unlisted += 1
@@ -109,10 +114,10 @@ class CertifiedBlocks:
                 if (team, number) not in self._whole or len(self._votes[team, number]) > 1:
                     ends[team] = number
                     break
-                ((digest, ballots),) = self._votes[team, number].items()
+                (digest,) = self._votes[team, number]
                 if (header := self._headers.get((team, number, digest))) is not None:
-                    oldest, _ = min(ballots)
-                    own_version = self._roster.geneses[oldest].ledger_version
+                    genesis = self._roster.geneses[self._find_generation(team, number, digest)]
+                    own_version = genesis.ledger_version
                     if offence := find_break(header, tip, version, own_version):
                         breaks[team, number] = f"it {offence}"
                     tip, version = build_tip(header, digest), max(version, header.version)
@@ -142,6 +147,10 @@ class CertifiedBlocks:
         ballot = generation, certificate.epoch
         votes[ballot] = votes.get(ballot, 0) | certificate.signers
         return team, number
+
+    def _find_generation(self, team: str, number: int, digest: bytes) -> int:
+        """Return the oldest generation that is known to have certified a value."""
+        return min(generation for generation, _ in self._votes[team, number][digest])
 
     def _list_receipts(self) -> set[bytes]:
         receipts = set[bytes]()

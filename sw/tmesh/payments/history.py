@@ -14,6 +14,7 @@ import cbor2
 
 from tmesh.fusion.blocks.agenda import hash_bytes
 from tmesh.payments.certified import BlockCommit, CertifiedBlocks
+from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.roster import SwarmRoster
 from tmesh.payments.transfers import Output, Proofs, Transfer, split_output_id
@@ -103,8 +104,9 @@ def merge_certificates(
     for done, transfer_id in enumerate(commits, 1):
         audit.check_commits(transfer_id)
         progress("transfers", done, len(commits))
+    audit.check_receipts(blocks.receipts)
     doubled = audit.find_double_spends()
-    pruned = _find_reachable(audit.false | doubled, audit.children.__getitem__)
+    pruned = _find_reachable(audit.false | doubled, audit.children.__getitem__) & commits.keys()
     unfounded = _find_reachable(audit.orphans, audit.children.__getitem__) - pruned
     forks, culprits = blocks.find_forks()
     captured: dict[str, str] = {}
@@ -137,6 +139,8 @@ class _Audit:
         breaks: Mapping[tuple[str, int], str],
     ) -> None:
         self._roster = roster
+        #: The roster that the members of each generation had. They knew no later receipts.
+        self._rosters = {n: SwarmRoster(roster.geneses[: n + 1]) for n in roster.generations}
         self._chain_ends = chain_ends
         self._breaks = breaks
         self._commits = commits
@@ -180,6 +184,20 @@ class _Audit:
         for output_id in transfer.inputs:
             self._spends[transfer.team, output_id].append((passed[0].slot, transfer_id))
 
+    def check_receipts(self, receipts: Iterable[Receipt]) -> None:
+        """Count the commits that only a receipt shows. They can be rivals of the known ones."""
+        slots = defaultdict[tuple[str, bytes], set[int]](set)
+        for receipt in sorted(receipts, key=lambda receipt: receipt.number):
+            team = receipt.transfer.team
+            known = slots[team, receipt.id]
+            known.update(own.slot for own in self._commits.get(receipt.id, ()) if own.team == team)
+            if not known:
+                for output_id in receipt.transfer.inputs:
+                    self._spends[team, output_id].append((receipt.number, receipt.id))
+            elif receipt.number not in known:
+                self.offences.append((team, max(receipt.number, min(known)), "a repeated commit"))
+            known.add(receipt.number)
+
     def find_double_spends(self) -> set[bytes]:
         """Return the valid transfers that share an input with another valid one."""
         doubled = set[bytes]()
@@ -209,7 +227,8 @@ class _Audit:
         commits = self._commits.get(parent, ())
         if not any(made.team == commit.team and made.slot < commit.slot for made in commits):
             try:
-                proved = find_maker(parent, proofs, commit.team, self._roster, commit.version)
+                roster = self._rosters[commit.generation]
+                proved = find_maker(parent, proofs, commit.team, roster, commit.version)
             except Refused:
                 if commit.slot < self._chain_ends[commit.team]:
                     raise

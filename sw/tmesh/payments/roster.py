@@ -81,15 +81,22 @@ class SwarmRoster:
         """Return the generation that a verified block's receipts name, or None for the old form."""
         if not VERSIONS[self.version].names_generations:
             return None
-        is_only = len(self.generations) == 1
-        generation = self.generations[0] if is_only else self.find_generation(certificate)
+        generation = self._find_certifier(certificate)
         return generation if self._is_named(generation) else None
+
+    def find_version(self, certificate: SlotCertificate) -> int:
+        """Return the version of the members that certified a verified block."""
+        return self.geneses[self._find_certifier(certificate)].ledger_version
 
     def list_certifiers(self, named: int | None) -> list[int]:
         """List the generations that may have certified a receipt, from the one that it names."""
         if named is None:
             return [generation for generation in self.generations if not self._is_named(generation)]
         return [named] if named in self.generations and self._is_named(named) else []
+
+    def _find_certifier(self, certificate: SlotCertificate) -> int:
+        is_only = len(self.generations) == 1
+        return self.generations[0] if is_only else self.find_generation(certificate)
 
     def _is_named(self, generation: int) -> bool:
         return VERSIONS[self.geneses[generation].ledger_version].names_generations

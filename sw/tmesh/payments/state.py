@@ -119,6 +119,10 @@ class TeamState:
             self.store.write_slot(self.slot.number, None)
             self.voids += 1
         else:
+            # Any generation may certify version 1, which spares an old block a search for its own.
+            own_version = self._roster.find_version(certificate) if block.header.version > 1 else 1
+            if offence := find_break(block.header, self.tip, self._header.version, own_version):
+                raise BrokenBlock(f"slot {self.slot.number} {offence}")
             self.store.write_slot(self.slot.number, self._list_changes(block))
             results = self._list_results(certificate)
             self._move_tip(certificate)
@@ -154,8 +158,6 @@ class TeamState:
     def _list_changes(self, block: LedgerBlock) -> BlockChanges:
         """Check a block's commits once more, and list their effects. Raises `BrokenBlock`."""
         header = block.header
-        if offence := find_break(header, self.tip, self._header.version, self._roster.version):
-            raise BrokenBlock(f"slot {self.slot.number} {offence}")
         assert len(header.verdicts) == len(self.agenda.entries), "the tip fixes their number"
         checked = self.check_agenda(header.version)
         commits: list[tuple[bytes, int]] = []
@@ -239,7 +241,7 @@ def build_tip(header: BlockHeader, digest: bytes) -> Tip:
 def find_break(header: BlockHeader, tip: Tip, last_version: int, own_version: int) -> str | None:
     """Say why a block cannot follow `tip`, or return None if it can.
 
-    `last_version` is the version of that block, and `own_version` that of the members.
+    `last_version` is the version of that block, and `own_version` that of the block's voters.
     """
     if header.parent != tip:
         return "does not continue the last block"

@@ -58,14 +58,18 @@ def predict_findings(history):
     at_home = {commit.plan.entry.id for commit in commits if commit.plan.kind != "smear"}
     pruned = at_home - {commit.plan.entry.id for commit in good}
     orphans = {name for name in plans if name not in at_home or parents[name] - plans.keys()}
-    for first, second in itertools.combinations(good, 2):
+    proved = list_proved(listed, commits)
+    for commit in (commit for commit in proved if commit.plan.kind == "repeated input"):
+        captured.add(commit.team)
+        pruned |= {commit.plan.entry.id} - orphans
+    for first, second in itertools.combinations([*good, *proved], 2):
         names = {first.plan.entry.id, second.plan.entry.id}
         inputs = ({coin.id for coin in commit.plan.coins} for commit in (first, second))
         if first.team == second.team and (len(names) == 1 or set.intersection(*inputs)):
             captured.add(first.team)
             if len(names) == 2 and not names & orphans:
                 pruned |= names
-    pruned = add_descendants(pruned, parents)
+    pruned = add_descendants(pruned, parents) & plans.keys()
     unfounded = add_descendants(orphans, parents) - pruned
 
     culprits = set()
@@ -77,6 +81,19 @@ def predict_findings(history):
                 culprits |= first.voters & second.voters
     sound = plans.keys() - pruned - unfounded
     return Findings(sound, pruned, unfounded, captured, culprits, unlisted)
+
+
+def list_proved(listed, commits):
+    """Return the commits that only the receipts within the `listed` entries show."""
+    proved = {
+        (commit.team, commit.slot, name): commit
+        for plan in listed
+        for name, block in plan.proved.items()
+        for commit in block.commits
+        if commit.plan.entry.id == name
+    }
+    known = {(commit.team, commit.slot, commit.plan.entry.id) for commit in commits}
+    return [commit for key, commit in proved.items() if key not in known]
 
 
 def follow_chains(history, forked):

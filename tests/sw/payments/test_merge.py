@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from tests.sw.payments.bench import Bench
+from tests.sw.payments.bench import KEYS, SECOND_TEAM_GENESIS, TEAM_GENESIS, Bench, credit
 from tests.sw.payments.merge_histories import CHAIN_TRICKS, FAIR, TRICKS, RandomHistory
 from tests.sw.payments.merge_oracle import Findings, predict_findings
 from tmesh.payments.history import merge_certificates
@@ -113,3 +113,28 @@ def test_the_digest_tells_classes_and_captured_teams_apart():
         {"captured": {"a": "a fork in slot 0"}},
     ]
     assert len({dataclasses.replace(merged, **change).digest for change in changes}) == len(changes)
+
+
+@pytest.mark.parametrize("is_same_slot", [True, False])
+@pytest.mark.parametrize("genesis", [TEAM_GENESIS, SECOND_TEAM_GENESIS], ids=["1", "2"])
+def test_a_second_payment_that_only_a_receipt_shows_is_pruned_with_the_first(genesis, is_same_slot):
+    public, hidden, b, d = (Bench(genesis, me=KEYS[member]) for member in (0, 1, 4, 10))
+    for branch in public, hidden:
+        (coin,) = branch.issue_coins(credit(100, team="a"))
+    for _ in range(0 if is_same_slot else 5):
+        hidden.decide()
+    receipts = []
+    for branch, payee in (public, b), (hidden, d):
+        payment = branch.sign([coin], [credit(100, team=payee.team)])
+        (result,) = branch.decide([payment], vouches=True) or branch.decide()
+        (paid,) = result.transfer.list_coins()
+        spend = payee.sign([paid], [paid.output], receipts=[result.receipt])
+        receipts += result.receipt, payee.commit(spend)
+    blocks = [
+        bench.state.store.read_certificate(number)
+        for bench in (public, b, d)
+        for number in range(bench.state.slot.number)
+    ]
+    merged = merge_certificates(blocks, public.roster)
+    assert list(merged.captured) == ["a"]
+    assert merged.pruned == {receipts[place].id for place in (0, 1, 3)}

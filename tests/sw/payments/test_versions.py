@@ -5,6 +5,7 @@ import dataclasses
 import pytest
 
 from tests.sw.consensus.sections.harness import STAND_IN
+from tmesh import merge
 from tmesh.consensus.wire import curve
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.blocks.header import Tip
@@ -113,6 +114,22 @@ def test_a_block_of_version_2_halts_members_of_version_1():
     bench = Bench()
     bench.apply(make_block(Tip(), [], version=2))
     assert "later version" in bench.replica.halted
+    upgraded = Bench(*UPGRADED)
+    upgraded.keeper.add_certificate(bench.state.load_certificate(0))
+    upgraded.advance()
+    assert "later version" in upgraded.replica.halted
+    assert list(merge([bench.state.load_certificate(0)], upgraded.roster).captured) == [""]
+
+
+def test_the_merge_names_a_team_that_spends_a_receipt_of_a_later_generation():
+    geneses = TEAM_GENESIS, make_genesis(KEYS[:13], TEAMS, previous=TEAM_GENESIS.id)
+    receipt = Bench(*geneses).issue(credit(1, team="b"))
+    payee = Bench(TEAM_GENESIS, me=KEYS[4])
+    payee.decide([payee.sign(receipt.transfer.list_coins(), [], [ALICE, ISSUER], [receipt])])
+    payee.apply(make_block(payee.state.tip, [COMMIT]))
+    assert "false-receipt" in payee.replica.halted
+    blocks = [payee.state.load_certificate(number) for number in range(2)]
+    assert list(merge(blocks, Bench(*geneses).roster).captured) == ["b"]
 
 
 # Named generations
