@@ -10,7 +10,7 @@ honest neighbour passes its junk on. Version 1 sends entries unsigned, and charg
 import dataclasses
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 from tmesh.consensus.seam import Broadcast
 from tmesh.consensus.shares import Shares
@@ -43,8 +43,20 @@ _PERIOD_NUMBERS = 1 << 2 * _PERIOD_BITS
 
 _DOMAIN = b"tmesh forwarding 1"
 
-#: An entry if it is for a team of this member, and the messages to relay.
-_Arrival = tuple[SignedTransfer | None, list[Broadcast]]
+#: A member remembers who has signed this many of the entries for its teams.
+_REMEMBERED_SIGNERS = 4096
+
+
+class GuestEntry(NamedTuple):
+    """An entry that another member has sent to `team`. In version 1, its `signer` is None."""
+
+    entry: SignedTransfer
+    team: str
+    signer: int | None
+
+
+#: A new entry if the message had one, and the messages to relay.
+_Arrival = tuple[GuestEntry | None, list[Broadcast]]
 
 
 @dataclasses.dataclass
@@ -86,6 +98,8 @@ class Forwarder:
         self._period = 0
         self._starts: int | None = None
         self._senders = defaultdict[int, _Sender](_Sender)
+        #: The signers of the entries for the member's teams, by leaf. The newest comes last.
+        self._signers: dict[bytes, int] = {}
         # Two of a signer's periods can fall into one of the relay's.
         self._signer_shares = Shares(_SIGNED_IN_PERIOD, 2 * _SIGNED_IN_PERIOD)
         #: Whole unsigned messages, so that a copy with a false origin cannot stop the true one.
@@ -117,7 +131,9 @@ class Forwarder:
         # The verdict on an entry comes with the blocks, in a team whose ledger the member applies.
         awaited = (team for team in self._own.values() if team in self._former_teams)
         teams = list(dict.fromkeys([*awaited, *wanted_teams])) if self._signer else []
-        for team in teams[:MAX_SUBSCRIPTIONS]:
+        # Further teams take turns, each for as long as a subscription lasts.
+        first = self._period // SUBSCRIPTION_PERIODS * MAX_SUBSCRIPTIONS % max(len(teams), 1)
+        for team in (teams[first:] + teams[:first])[:MAX_SUBSCRIPTIONS]:
             messages.append(self._sign(LedgerMessage.SUBSCRIPTION, self._number_team(team)))
         return messages
 
@@ -141,7 +157,7 @@ class Forwarder:
     # The messages of others
 
     def receive(self, source: int, kind: LedgerMessage, fields: list[Any]) -> _Arrival:
-        """Return a neighbour's entry if it is for a team of this member, and the messages to relay.
+        """Return the new entry in a neighbour's message, if any, and the messages to relay.
 
         Raises `InvalidInput` for a malformed or forged message, or for one of another version.
         """
@@ -165,10 +181,9 @@ class Forwarder:
         ends = (sender.subscriptions.get(team, 0) for sender in self._senders.values())
         return any(end > self._period for end in ends)
 
-    def list_signers(self) -> dict[SignedTransfer | str, int]:
-        """Return the agent that has signed each recent entry or subscription."""
-        senders = self._senders.items()
-        return {subject: agent for agent, sender in senders for subject in sender.subjects}
+    def find_signer(self, entry: SignedTransfer) -> int | None:
+        """Return the agent that has forwarded an entry to this member's team, if any is known."""
+        return self._signers.get(entry.leaf) if self._signers else None
 
     def _hear_subscription(self, fields: list[Any]) -> list[Broadcast]:
         team = self._read_team(fields[2])
@@ -186,8 +201,12 @@ class Forwarder:
         team = Transfer.decode(entry.body).team
         if not self._admit_signed(LedgerMessage.SIGNED_ENTRY, fields, entry, team):
             return None, []
+        if team in self._teams:
+            self._signers[entry.leaf] = fields[0]
+            if len(self._signers) > _REMEMBERED_SIGNERS:
+                del self._signers[next(iter(self._signers))]
         message = encode_message(LedgerMessage.SIGNED_ENTRY, *fields)
-        return (entry if team in self._teams else None), [Broadcast(message)]
+        return GuestEntry(entry, team, fields[0]), [Broadcast(message)]
 
     def _admit_signed(
         self, kind: LedgerMessage, fields: list[Any], subject: SignedTransfer | str, team: str
@@ -229,7 +248,7 @@ class Forwarder:
         if team not in self._roster.teams:
             return None, []
         relayed = [Broadcast(message)] if self._is_relay(origin, team) else []
-        return (entry if team in self._teams else None), relayed
+        return GuestEntry(entry, team, None), relayed
 
     def _is_relay(self, origin: str, team: str) -> bool:
         return self._follows_all or self.is_carrier(origin, team)
@@ -247,5 +266,6 @@ class Forwarder:
 
 
 def _read_entry(body: object, proofs: object) -> SignedTransfer:
-    body = octets("transfer", body, most=MAX_ENTRY_BYTES)
-    return SignedTransfer(body, octets("proofs", proofs, most=MAX_ENTRY_BYTES))
+    entry = SignedTransfer(octets("transfer", body), octets("proofs", proofs))
+    number("the entry's size", entry.size, below=MAX_ENTRY_BYTES + 1)
+    return entry

@@ -1,6 +1,5 @@
 """One member's part in all ledgers of its swarm, as a state machine beside its `SectionAgent`."""
 
-import contextlib
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -27,9 +26,6 @@ from tmesh.support.errors import InvalidInput
 
 #: For each team, the certificates that the agent keeps for neighbours that are about to finish.
 _RECENT_SLOTS = 4
-
-#: A member lists others' entries only while fewer than this many bytes wait in its queue.
-_MAX_GUEST_BYTES = 1 << 15
 
 #: One slot in this many awaits the silent members too, so that none is left out for good.
 ROLL_CALL_SLOTS = 64
@@ -270,10 +266,10 @@ class Keeper(Mandate):
         if kind not in FORWARDED:
             yield from self.logs.receive(source, kind, fields)
             return
-        entry, relayed = self.forwarder.receive(source, kind, fields)
+        guest, relayed = self.forwarder.receive(source, kind, fields)
         yield from relayed
-        if entry is not None:
-            self._list_for_guest(entry)
+        if guest is not None and guest.team in self.teams:
+            self.replicas[guest.team].submit_for_guest(guest.entry, guest.signer)
 
     def _find_next_certificate(
         self, replica: Replica, agent: SectionAgent | None
@@ -347,16 +343,6 @@ class Keeper(Mandate):
         arrived = (coin for coin in coins if coin.output.team == log.target)
         self.store.add_coins(coin for coin in arrived if not target.has_imported(coin.id))
         return True
-
-    def _list_for_guest(self, entry: SignedTransfer) -> None:
-        """Queue another member's entry if it is valid now, so that junk displaces nothing."""
-        for team in self.teams:
-            replica = self.replicas[team]
-            is_valid = isinstance(replica.state.check_entry(entry), ValidTransfer)
-            has_room = replica.queue.size < _MAX_GUEST_BYTES and entry.size <= MAX_ENTRY_BYTES
-            if is_valid and has_room and replica.halted is None:
-                with contextlib.suppress(Refused):
-                    replica.submit(entry, is_guest=True)
 
 
 def fits_slot(slot: Slot, report: bytes, version: int) -> bool:

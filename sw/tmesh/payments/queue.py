@@ -14,6 +14,9 @@ from tmesh.payments.refusals import Cause, Refused
 #: The most bytes that wait in a queue, about 3,300 payments.
 MAX_QUEUE_BYTES = 1 << 20
 
+#: Guests can add entries while fewer bytes wait. Beyond that, each signer gets only one in.
+_OPEN_BYTES = 1 << 15
+
 
 class EntryQueue:
     """A member's entries in the order of their arrival, until a block lists them.
@@ -24,7 +27,8 @@ class EntryQueue:
 
     def __init__(self, members: int) -> None:
         self._own: dict[SignedTransfer, None] = {}
-        self._guests: dict[SignedTransfer, None] = {}
+        #: With the agent that has signed each, or None in version 1.
+        self._guests: dict[SignedTransfer, int | None] = {}
         self._bytes = 0
         self._fair_share = MAX_AGENDA_BYTES // members
         #: The bytes that other members left free in the last agenda.
@@ -44,20 +48,32 @@ class EntryQueue:
         """The bytes of the waiting entries."""
         return self._bytes
 
-    def add(self, entry: SignedTransfer, *, is_guest: bool = False) -> None:
-        """Queue an entry, unless it waits already. Raises `Refused` if there is no room."""
-        if entry in self._own or (is_guest and entry in self._guests):
+    def add(self, entry: SignedTransfer) -> None:
+        """Queue an own entry, unless it waits already. Raises `Refused` if there is no room."""
+        if entry in self._own:
             return
         self.discard(entry)  # a guest's entry may become the member's own
         if self._bytes + entry.size > MAX_QUEUE_BYTES:
             raise Refused(Cause.QUEUE_FULL, f"{len(self):,} transfers are waiting")
-        (self._guests if is_guest else self._own)[entry] = None
+        self._own[entry] = None
+        self._bytes += entry.size
+
+    def has_room_for_guest(self, signer: int | None) -> bool:
+        """Tell whether a guest may add an entry. One guest's entries cannot keep another out."""
+        is_first = signer is not None and signer not in self._guests.values()
+        return self._bytes < (MAX_QUEUE_BYTES // 2 if is_first else _OPEN_BYTES)
+
+    def add_guest(self, entry: SignedTransfer, signer: int | None) -> None:
+        """Queue a guest's new entry."""
+        assert entry not in self
+        self._guests[entry] = signer
         self._bytes += entry.size
 
     def discard(self, entry: SignedTransfer) -> None:
         """Drop an entry, if it waits."""
         if entry in self:
-            del (self._own if entry in self._own else self._guests)[entry]
+            self._own.pop(entry, None)
+            self._guests.pop(entry, None)
             self._bytes -= entry.size
         assert self._bytes >= 0
 

@@ -99,10 +99,18 @@ class Replica:
         entries = self.queue.select_entries(room)
         return BlockEvidence(tip, claims, padded, entries, vouched, self._version)
 
-    def submit(self, entry: SignedTransfer, *, is_guest: bool = False) -> None:
+    def submit(self, entry: SignedTransfer) -> None:
         """Have a block judge an entry. Raises `Refused` if the queue has no room."""
         if entry not in self.state.waiting:
-            self.queue.add(entry, is_guest=is_guest)
+            self.queue.add(entry)
+
+    def submit_for_guest(self, entry: SignedTransfer, signer: int | None) -> None:
+        """Queue a forwarded entry if it is valid now, so that junk displaces nothing."""
+        is_new = entry not in self.queue and entry not in self.state.waiting
+        if not (is_new and self.halted is None and self.queue.has_room_for_guest(signer)):
+            return
+        if isinstance(self.state.check_entry(entry), ValidTransfer):
+            self.queue.add_guest(entry, signer)
 
     def demand_height(self, height: int) -> None:
         """Make blocks until the ledger has this height, so that a transfer expires."""

@@ -158,6 +158,20 @@ def test_a_liars_junk_uses_up_only_its_own_share_behind_an_honest_neighbour():
     assert relay.hear(sent.frame, 3)
 
 
+def test_a_liars_long_entries_keep_no_other_signer_out_of_the_queue_and_stay_its_own():
+    liar, owner, target = make_signing_members(0, 1, 7)
+    junk = []
+    for _ in range(8):
+        entry = make_issue(liar)
+        junk.append(pad_proofs(entry, MAX_ENTRY_BYTES - entry.size - 2))
+        target.hear(liar.keeper.submit(junk[-1], "c")[0].frame, 6)
+    entry = make_issue(owner)
+    target.hear(owner.keeper.submit(entry, "c")[0].frame, 6)
+    assert list(target.replica.queue) == [*junk[:4], entry]
+    target.hear(liar.keeper.start_period()[0].frame, 6)
+    assert [target.keeper.forwarder.find_signer(each) for each in (*junk, entry)] == [*8 * [0], 1]
+
+
 def test_a_forged_period_is_refused_and_does_not_silence_its_victim():
     sender, relay = make_signing_members(0, 4)
     (sent,) = sender.keeper.submit(make_issue(sender), "c")

@@ -269,8 +269,8 @@ class LedgerService:
         reports, state = self._reports.pop(slot, {}), keeper.replicas[team].state
         if not state.voids:
             readings = dict(zip(reports, keeper.read_reports(reports), strict=True))
-            signers = keeper.forwarder.list_signers()
-            self._tallies[team].count_block(results, state.agenda.entries, readings, signers)
+            listed, find_signer = state.agenda.entries, keeper.forwarder.find_signer
+            self._tallies[team].count_block(results, listed, readings, find_signer)
 
     def _collect_beliefs(self, wanted: BeliefsWanted) -> None:
         async def ask(judge: JudgeRunner) -> None:

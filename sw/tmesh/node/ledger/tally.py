@@ -1,7 +1,7 @@
 """Counts how much each member puts into a ledger, so that an operator sees who fills it."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.blocks.report import BlockEvidence
@@ -26,7 +26,7 @@ class MemberTally:
         results: Iterable[TransferResult],
         listed: Iterable[SignedTransfer],
         reports: Mapping[int, BlockEvidence],
-        signers: Mapping[SignedTransfer | str, int],
+        find_signer: Callable[[SignedTransfer], int | None],
     ) -> None:
         """Count a block's `results`, and the entries that it has `listed` from the `reports`.
 
@@ -38,7 +38,8 @@ class MemberTally:
         authors = defaultdict[SignedTransfer, set[int]](set)
         for author, report in reports.items():
             for entry in report.entries:
-                authors[entry].add(signers.get(entry, author))
+                signer = find_signer(entry)
+                authors[entry].add(author if signer is None else signer)
         self._authors = authors
         for entry in listed:
             for author in authors.get(entry, ()):
