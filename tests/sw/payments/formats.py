@@ -18,6 +18,8 @@ UNDECIDED, COMMIT, ABORT = range(3)
 COMMIT_VOTE = 2
 LEDGER_SUFFIX = b"\xffledger"
 NO_HASH = bytes(32)
+MAX_ENTRIES = 1024
+MAX_AGENDA_BYTES = 60_000
 
 
 class Output(NamedTuple):
@@ -81,6 +83,10 @@ class Members(NamedTuple):
     keys: list
     teams: dict
     version: int
+    links: list | None = None  #: ascending pairs of agents, or None if all hear each other
+
+    def are_linked(self, *agents):
+        return self.links is None or sorted(agents) in self.links
 
 
 class Cursor:
@@ -124,9 +130,10 @@ def is_signed(key, message, signature):
 
 
 def parse_genesis(encoded):
-    _, keys, _, _, rules, *_ = cbor2.loads(encoded)
+    _, keys, _, links, rules, *_ = cbor2.loads(encoded)
     teams = {team["prefix"]: team["agents"] for team in rules["teams"]}
-    return Members(sha256(encoded), keys, teams or {"": range(len(keys))}, int(rules["ledger"]))
+    teams = teams or {"": range(len(keys))}
+    return Members(sha256(encoded), keys, teams, int(rules["ledger"]), links)
 
 
 def parse_transfer(body):
@@ -166,7 +173,7 @@ def take_entries(cursor, count):
         sizes = cursor.take_number(2), cursor.take_number(2)
         check(4 + sum(sizes) <= 8192, "an entry is too long")
         entries.append(tuple(map(cursor.take, sizes)))
-    check(cursor.position - start <= 60_000, "the agenda is too long")
+    check(cursor.position - start <= MAX_AGENDA_BYTES, "the agenda is too long")
     return entries
 
 
@@ -223,6 +230,10 @@ def parse_block(value):
     return header, entries
 
 
+def compute_digest(value):
+    return parse_block(value)[0].digest if is_block(value) else sha256(b"tmesh value\0", value)
+
+
 def compute_leaf(entry):
     return sha256(b"\0", *map(sha256, entry))
 
@@ -242,12 +253,16 @@ def build_vote(genesis_id, team, number, epoch, digest):
     return genesis_id + b"tmesh item 1" + subject
 
 
+def is_quorum(votes, size):
+    return 2 * votes > size + (size - 1) // 3
+
+
 def check_votes(members, team, vote, mask, signatures):
     agents = members.teams.get(team, ())
     bitmask = int.from_bytes(mask, "little")
     signers = [agent for agent in range(bitmask.bit_length()) if bitmask >> agent & 1]
     check(set(signers) <= set(agents), "an outsider signed")
-    check(2 * len(signers) > len(agents) + (len(agents) - 1) // 3, "no quorum")
+    check(is_quorum(len(signers), len(agents)), "no quorum")
     cursor = Cursor(signatures)
     for agent in signers:
         check(is_signed(members.keys[agent], vote, cursor.take(64)), "a false vote")
@@ -259,7 +274,7 @@ def verify_certificate(members, encoded):
     check((domain, form) == ("tmesh slot certificate 1", COMMIT_VOTE), "no certificate")
     team = resource.removesuffix(LEDGER_SUFFIX).decode()
     header, entries = parse_block(value) if is_block(value) else (None, [])
-    digest = header.digest if header else sha256(b"tmesh value\0", value)
+    digest = header.digest if header else compute_digest(value)
     vote = build_vote(members.id, team, number, epoch, digest)
     check_votes(members, team, vote, mask, signatures)
     return Certificate(team, number, digest, header, entries)

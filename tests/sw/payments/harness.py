@@ -74,8 +74,12 @@ class LedgerSwarm(Swarm):
 
     def make_ledger_agent(self, number):
         host = self.hosts[number]
-        options = {"records": host.records, "archive": host.keeper.recent, "mandate": host.keeper}
-        return SectionAgent(self.genesis, self.signers[number % self.size], **options)
+        options = {"records": host.records, "archive": host.keeper.recent}
+        signer = self.signers[number % self.size]
+        return SectionAgent(self.genesis, signer, mandate=self.find_mandate(number), **options)
+
+    def find_mandate(self, number):
+        return self.hosts[number].keeper
 
     # The duties of a host
 
@@ -92,7 +96,7 @@ class LedgerSwarm(Swarm):
     def _step(self, number):
         host = self.hosts[number]
         host.is_step_planned = False
-        self.carry_out(number, host.keeper.advance(host.agent))
+        self.carry_out(number, host.keeper.advance(host.agent, self.find_mandate(number)))
         if host.keeper.logs.has_news and len(self.roster.teams) > 1 and not host.is_announcing:
             host.is_announcing = True
             self.call_later(self.genesis.sections.beat, self._announce, number)

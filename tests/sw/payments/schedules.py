@@ -1,10 +1,10 @@
 """Whole agents with their keepers under an adversarial scheduler: a part of `make sections`.
 
-A seed draws one team of 4 to 7 members, or a chain of two or three teams, and their liars. During a
-storm, the scheduler splits the swarm, delays, loses and copies messages, fires timers early and
-restarts members. Honest members issue, pay and list rival spends meanwhile, and afterwards. The
-liars attack until each honest entry has its verdict. The swarm must then come to rest, with each
-coin in its owner's wallet. All signatures are real.
+A seed draws the teams, their links, judges and liars, the version of the rules, and perhaps a
+handover. During a storm, the scheduler splits the swarm, delays, loses and copies messages, fires
+timers early and restarts members. Honest members issue, pay and list rival spends meanwhile, and
+afterwards. The liars attack until each honest entry has its verdict. The swarm must then come to
+rest, with each coin in its owner's wallet, and pass the timed `trials`. All signatures are real.
 """
 
 import contextlib
@@ -14,26 +14,39 @@ import sys
 import time
 from collections import Counter
 
-from tests.sw.consensus.sections.schedules import draw_sparse_links
-from tmesh.consensus.seam import Broadcast, Persist, SetTimer
+from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer
+from tmesh.consensus.sections import Collapse
+from tmesh.consensus.sections.items import OPENINGS
+from tmesh.consensus.sections.message import Gossip
+from tmesh.consensus.sections.records import Content
+from tmesh.consensus.sections.returns import PRESENCE
+from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.header import Tip
 from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.payments import Transfer
 from tmesh.payments.keeper import ReceiptArrived, SlotApplied, TeamCaptured
-from tmesh.payments.logs import LedgerMessage, encode_message
+from tmesh.payments.logs import LedgerMessage, decode_message, encode_message
 from tmesh.payments.roster import find_team, name_slot
 from tmesh.payments.store import LogId
 from tmesh.payments.wallet import PaymentOrder, Wallet
-from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion
+from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion, FalseWitness
 from tmesh.support.errors import InvalidInput
 
-from .attacks import LOG_LIES, REPORT_LIES, Market
-from .harness import DELTA, HOP, PERIOD, LedgerSwarm
-from .oracle import DOUBTFUL, HOPELESS, SURE, Oracle, require
+from .attacks import FORWARDING_LIES, LOG_LIES, REPORT_LIES, Market, Whisperer
+from .generations import ChangingSwarm
+from .harness import DELTA, HOP, PERIOD
+from .layouts import draw_swarm
+from .oracle import PLAIN, SURE, Judge, Oracle, find_belief_range
+from .trials import Trials
+from .violation import Violation, require
 
 #: The liars' ways to vote and relay. Their lies about the ledger come on top.
 KINDS = ["mute", "black-hole", "quit", "garbage", "stubborn", "equivocate", "late", "selective"]
-KINDS += ["censor", "hide-lock", *4 * ["evidence"], *4 * ["twins"]]
+KINDS += ["censor", "hide-lock", *2 * ["whisper", "withhold"], *6 * ["evidence"], *4 * ["twins"]]
+LIARS = COLLUDERS | {"whisper": Whisperer, "withhold": FalseWitness}
+
+#: The rule `ledger` before and after a handover.
+VERSIONS = {"version 1": (True, True), "version 2": (2, 2), "upgrade": (True, 2)}
 
 #: Simulated seconds on a timely network in which an entry must get its verdict, or a coin arrive.
 PATIENCE = 200 * DELTA
@@ -42,74 +55,86 @@ PATIENCE = 200 * DELTA
 #: timely while it has entries, since the ledger promises nothing for those of a late report.
 LAG = 5 * DELTA
 
+#: The delays of unequal links. A member waits Δ/2 for a vouched entry, so none is longer.
+LINK_SECONDS = (0.02 * DELTA, 0.45 * DELTA)
+
 #: The actions of the honest users in each team, after their first issues.
 ACTIONS = 6
 
-#: Adjacent teams share two members, so one of those is honest.
-CHAIN = {"a": [0, 1, 2, 3], "b": [2, 3, 4, 5], "c": [4, 5, 6, 7]}
 
-BELIEF_RANGES = {SURE: (0.55, 1), DOUBTFUL: (0.2, 0.8), HOPELESS: (0, 0.45)}
-
-
-def draw_swarm(rng):
-    """Return the size, the liars and the options of a swarm."""
-    teams = dict(itertools.islice(CHAIN.items(), rng.choices([0, 2, 3], [6, 3, 1])[0]))
-    if not teams:
-        size = rng.choices([4, 5, 6, 7], [14, 2, 1, 3])[0]
-        members = rng.sample(range(size), size)
-        liars = members[: (size - 1) // 3 - (rng.random() < 0.1)]
-        links = draw_sparse_links(members[len(liars) :], liars, rng)
-        return size, liars, {"links": rng.choice([links, None])}
-    size = 2 * len(teams) + 2
-    liars = []
-    for agent in rng.sample(range(size), size):
-        if all(len({agent, *liars} & set(agents)) < 2 for agents in teams.values()):
-            liars.append(agent)
-    links = {pair for agents in teams.values() for pair in itertools.combinations(agents, 2)}
-    rules = [{"prefix": prefix, "agents": agents} for prefix, agents in teams.items()]
-    return size, liars, {"links": sorted(links), "teams": rules}
-
-
-class Schedule(LedgerSwarm):
+class Schedule(ChangingSwarm):
     """One drawn run."""
 
     def __init__(self, seed):
         rng = self.rng = random.Random(seed)
-        size, liars, options = draw_swarm(rng)
-        super().__init__(
-            size, witnesses=rng.choice([1, 2]), hashed_proposals=seed % 2 == 1, **options
-        )
+        layout, size, liars, options = draw_swarm(rng)
+        (versions,) = rng.choices(list(VERSIONS), [1, 3, 2])
+        options["ledger"], self.next_ledger = VERSIONS[versions]
+        options["witnesses"] = rng.choice([1, 2])
+        super().__init__(size, hashed_proposals=seed % 2 == 1, **options)
+        self.features = {f"layout: {layout}", f"rules: {versions}"}
         self.honest = [agent for agent in range(size) if agent not in liars]
-        self.oracle = Oracle(self.genesis.encoded)
+        self._draw_network()
+        self._draw_judges()
+        honest_judges = {agent: self.judges[agent] for agent in self.honest}
+        self.oracle = Oracle(self.genesis.encoded, honest_judges)
         self.market = Market(self.roster, self.signers, rng)
-        self.storm = rng.choice([0, 1, 2, 3])
-        self.loss = rng.choice([0, 0, 0.05, 0.3])
-        self.crashes = rng.choice([0, 0.01, 0.05])
-        self.judge_seconds = rng.choice([0, DELTA])
-        self.features = {f"teams: {len(self.roster.teams)}"}
-        self.laggard = rng.choice(self.honest) if rng.random() < 0.3 else None
         #: By member and entry: the team, and the time since which the entry waits for its verdict.
         self.waiting = {}
+        self.submitted = []
         self.longest_wait = 0
+        self.slots_after_return = 0
         self.actions = ACTIONS * len(self.roster.teams)
-        self.is_attacked = True
-        self.collusion = Collusion({liar: self.signers[liar] for liar in liars}, rng)
-        self.kinds = {liar: rng.choice(KINDS) for liar in liars}
-        self.report_lies = {liar: rng.sample(REPORT_LIES, rng.randint(1, 4)) for liar in liars}
-        self.log_lies = {liar: rng.choice(LOG_LIES) for liar in liars}
+        self._draw_liars(liars)
         twins = [liar + size for liar in liars if self.kinds[liar] == "twins"]
         for number in [*range(size), *twins]:
             self.add_host(number, follows_all=rng.random() < 0.5)
+        for number in [*liars, *twins]:
+            self.call_later(0, self._attack, number)
+        self._plan_storm()
+        self._plan_handover(is_needed=versions == "upgrade")
+        for team in self.roster.prefixes:
+            self.call_later(0, self._issue, self._draw_member(team), team)
+        self.call_later(DELTA, self._act)
+
+    def _draw_network(self):
+        rng = self.rng
+        self.storm = rng.choice([0, 1, 2, 3])
+        self.loss = rng.choice([0, 0, 0.05, 0.3])
+        self.crashes = rng.choice([0, 0.01, 0.05])
+        pairs = map(frozenset, itertools.combinations(range(self.size), 2))
+        self.link_seconds = dict.fromkeys(pairs, HOP)
+        if rng.random() < 0.7:
+            self.features.add("unequal links")
+            self.link_seconds = {pair: rng.uniform(*LINK_SECONDS) for pair in self.link_seconds}
+        #: The agents that neither send nor hear anything.
+        self.unplugged = set()
+
+    def _draw_judges(self):
+        rng = self.rng
+        mixed = list(Judge)
+        choices = rng.choice([*2 * [[Judge.NONE], [Judge.VOUCHING]], [Judge.CAUTIOUS], mixed])
+        self.judges = [rng.choice(choices) for _ in range(self.size)]
+        self.features.update(f"members with {judge.value}" for judge in self.judges)
+        self.judge_seconds = rng.choice([0, DELTA / 4, DELTA])
+        self.laggard = rng.choice(self.honest) if rng.random() < 0.3 else None
+        #: By agent: the fixed time of its judge in the trials. It is empty before them.
+        self.calm_judge_seconds = {}
+
+    def _draw_liars(self, liars):
+        rng = self.rng
+        self.is_attacked = True
+        self.collusion = Collusion({liar: self.signers[liar] for liar in liars}, rng)
+        self.kinds = {liar: rng.choice(KINDS) for liar in liars}
+        self.report_lies = {liar: rng.sample(REPORT_LIES, rng.randint(2, 5)) for liar in liars}
+        self.log_lies = {liar: rng.choice(LOG_LIES) for liar in liars}
+        self.forwarding_lies = {liar: rng.choice(FORWARDING_LIES) for liar in liars}
+        #: The agents whose reports and presence never leave them.
+        self.withholding = {liar for liar in liars if self.kinds[liar] == "withhold"}
         for liar in liars:
             self.features.add(f"liar: {self.kinds[liar]}")
             self.features.add(f"liar's logs: {self.log_lies[liar]}")
             self.features.update(f"liar's reports: {lie}" for lie in self.report_lies[liar])
-        for number in [*liars, *twins]:
-            self.call_later(0, self._attack, number)
-        self._plan_storm()
-        for team in self.roster.prefixes:
-            self.call_later(0, self._issue, self._draw_member(team), team)
-        self.call_later(DELTA, self._act)
 
     def _plan_storm(self):
         rng = self.rng
@@ -122,13 +147,69 @@ class Schedule(LedgerSwarm):
         for _ in range(3 if self.storm and self.crashes else 0):
             self.call_later(rng.uniform(0, self.storm), self._crash, rng.choice(self.honest))
 
+    def restart_agent(self, number):
+        self.oracle.see_restart(number)
+        super().restart_agent(number)
+        self.hosts[number].keeper.vouches &= self.judges[number % self.size] is not Judge.CAUTIOUS
+
     def make_ledger_agent(self, number):
         kind = self.kinds.get(number % self.size, "twins")
         if kind == "twins":
             return super().make_ledger_agent(number)
-        colluder = COLLUDERS[kind](self.genesis, number, self.collusion)
-        colluder._scope.mandate = self.hosts[number].keeper
+        colluder = LIARS[kind](self.genesis, number, self.collusion)
+        colluder.adopt_mandate(self.find_mandate(number))
         return colluder
+
+    # The handover
+
+    def _plan_handover(self, is_needed):
+        """Have the handover follow a drawn lock at once, since the lock then crosses it."""
+        rng = self.rng
+        self.is_handover_due = is_needed or rng.random() < 0.3
+        self.locks_until_handover = rng.randint(1, 5 * len(self.honest))
+        if self.is_handover_due:
+            self.call_later(rng.uniform(0.5, 3), self._hand_over)
+
+    def _count_lock(self):
+        self.locks_until_handover -= 1
+        if not self.locks_until_handover:
+            self.call_later(0, self._hand_over)
+
+    def _hand_over(self):
+        if not self.is_handover_due:
+            return
+        self.is_handover_due = False
+        rng = self.rng
+        seals = {agent: self.seal(agent) for agent in self.honest}
+        old_secrets = [signer.secret for signer in self.signers]
+        secrets = self._draw_successors(old_secrets)
+        self.replace_genesis(secrets, self.next_ledger)
+        self.oracle.see_genesis(self.genesis.encoded)
+        self.market.roster = self.roster
+        self.market.secrets |= {signer.public: signer.secret for signer in self.signers}
+        self.collusion.signers = {liar: self.signers[liar] for liar in self.kinds}
+        for number, author in itertools.product(self.hosts, range(self.size)):
+            # The liars' seals are empty and early, so that a quorum has as few locks as it can.
+            delay = rng.uniform(0, 4 * DELTA) if author in seals else 0
+            self.call_later(delay, self.deliver_seal, number, author, seals.get(author, []))
+        for (agent, entry), (team, _) in list(self.waiting.items()):
+            if secrets[agent] != old_secrets[agent]:
+                del self.waiting[agent, entry]
+                self._await_verdict(self._draw_member(team), entry, team)
+        for agent in self.honest:
+            self._repeat_calls(agent)
+
+    def _draw_successors(self, old_secrets):
+        secrets = list(old_secrets)
+        first, second = self.rng.sample(self.honest, 2)
+        change = self.rng.choice(["the same members", "a new member", "two members swap places"])
+        if change == "a new member":
+            secrets[first] = self.rng.randbytes(32)
+        elif change == "two members swap places":
+            secrets[first] = old_secrets[second]
+            secrets[second] = old_secrets[first]
+        self.features.add(f"handover: {change}")
+        return secrets
 
     # Honest users
 
@@ -164,26 +245,30 @@ class Schedule(LedgerSwarm):
             if coins := keeper.store.list_coins(keeper.key):
                 issuer, asset, amount, _, _ = rng.choice(coins).output
                 payee = self.genesis.keys[rng.randrange(self.size)]
-                order = PaymentOrder(issuer, asset, rng.randint(1, amount), payee, SURE)
+                memo = rng.choice([PLAIN, PLAIN, SURE])
+                order = PaymentOrder(issuer, asset, rng.randint(1, amount), payee, memo)
                 wallet = Wallet(keeper, self.signers[agent].secret, lambda: rng.getrandbits(64))
                 plan = wallet.plan_payment(order)
                 for entry in filter(None, [plan.payment, *plan.merges]):
-                    self._await_verdict(agent, entry, Transfer.decode(entry.body).team)
+                    home = Transfer.decode(entry.body).team
+                    # Another team lists only valid entries, so a stale one would get no verdict.
+                    lister = agent if home in keeper.teams else self._draw_member(home)
+                    self._await_verdict(lister, entry, home)
                 return
 
     def _spend_twice(self, team):
-        coin, receipt = self.market.draw_coin(team)
+        coin, _ = self.market.draw_coin(team)
         for _ in range(2):
-            self._await_verdict(self._draw_member(team), self.market.spend(coin, receipt), team)
+            self._await_verdict(self._draw_member(team), self.market.spend(coin), team)
 
     def _await_verdict(self, agent, entry, team):
         self.waiting.setdefault((agent, entry), (team, self.now))
+        self.submitted.append(entry)
         self.submit(agent, entry, team)
 
     def submit(self, number, entry, team):
-        replica = self.hosts[number].keeper.replicas.get(team)
-        if replica is None or replica.halted is None:  # the oracle finds the cause of a halt
-            super().submit(number, entry, team)
+        self.oracle.see_entries([entry])
+        super().submit(number, entry, team)
 
     def _note_verdict(self, agent, entry):
         if (agent, entry) in self.waiting:
@@ -192,38 +277,59 @@ class Schedule(LedgerSwarm):
             self.hosts[agent].keeper.withdraw(entry, team)
 
     def _crash(self, agent):
-        """Restart a member, whose users then repeat their calls."""
         self.features.add("restart")
         self.restart_agent(agent)
+        self._repeat_calls(agent)
+
+    def _repeat_calls(self, agent):
         for (owner, entry), (team, _) in list(self.waiting.items()):
             if owner == agent and self.hosts[agent].keeper.find_receipt(entry.id):
                 self._note_verdict(agent, entry)
             elif owner == agent:
                 self.submit(agent, entry, team)
 
-    def believe(self, valid):
-        return self.rng.uniform(*BELIEF_RANGES.get(valid.transfer.memo, (1, 1)))
+    def report(self, number, wanted):
+        if number % self.size in self.kinds:
+            self._report_falsely(number, wanted)
+            return
+        host = self.hosts[number]
+        judge = self.judges[number % self.size]
+        ranges = (find_belief_range(judge, v.transfer.memo, v.spent) for v in wanted.transfers)
+        beliefs = list(itertools.starmap(self.rng.uniform, ranges))
+        self.carry_out(number, host.keeper.report(host.agent, wanted.slot, beliefs))
 
     # Liars
 
     def _attack(self, number):
         """Keep a liar's ledgers busy, and have honest members list its entries too."""
+        if not self.is_attacked:
+            return
         keeper = self.hosts[number].keeper
         for team in keeper.teams:
             keeper.replicas[team].demand_height(keeper.replicas[team].state.tip.height + 1)
-        if "forges" in self.report_lies[number % self.size]:
-            origin = self.rng.randrange(len(self.roster.prefixes))
-            for entry in self.market.forge(self.rng.choice(self.roster.prefixes), keeper.key)[:2]:
-                message = encode_message(LedgerMessage.ENTRY, origin, *entry)
-                self.send_for_keeper(number, [Broadcast(message)])
+        if len(self.roster.teams) > 1 or "forges" in self.report_lies[number % self.size]:
+            self._forward_forgeries(number)
         self.plan_step(number)
-        if self.is_attacked:
-            self.call_later(PERIOD, self._attack, number)
+        self.call_later(PERIOD, self._attack, number)
 
-    def report(self, number, wanted):
-        if number in self.honest:
-            super().report(number, wanted)
-            return
+    def _forward_forgeries(self, number):
+        rng = self.rng
+        signer = self.signers[number % self.size]
+        entries = self.market.forge(rng.choice(self.roster.prefixes), signer.public)[:2]
+        self.oracle.see_entries(entries)
+        receivers = list(bits(self.genesis.neighbours[signer.author]))
+        if self.roster.version == 1:
+            origin = rng.randrange(len(self.roster.prefixes))
+            messages = [encode_message(LedgerMessage.ENTRY, origin, *entry) for entry in entries]
+        else:
+            lie = self.forwarding_lies[signer.author]
+            self.features.add(f"liar's forwarding: {lie}")
+            period = round(self.now / PERIOD)
+            messages = self.market.abuse_forwarding(signer, period, entries, lie)
+            receivers = [rng.choice(receivers)] if lie == "to one member" else receivers
+        self.send_for_keeper(number, [Send(to, each) for each in messages for to in receivers])
+
+    def _report_falsely(self, number, wanted):
         keeper = self.hosts[number].keeper
         team = find_team(wanted.slot)
         replica = keeper.replicas[team]
@@ -231,10 +337,12 @@ class Schedule(LedgerSwarm):
             return
         lies = self.report_lies[number % self.size] if self.is_attacked else []
         true = replica.build_evidence([1] * len(wanted.transfers))
-        false = self.market.falsify_report(true, team, keeper.key, lies)
+        heard = [*replica.state.agenda.entries, *(entry for _, entry in self.waiting)]
+        false = self.market.falsify_report(true, team, keeper.key, lies, heard)
+        self.oracle.see_entries(false.entries)
         self._open_falsely(number, wanted.slot, true, false)
         for ahead in (1, 2) if "opens early" in lies and self.rng.random() < 0.5 else ():
-            guess = BlockEvidence(Tip(), [], [])
+            guess = BlockEvidence(Tip(), [], [], version=true.version)
             self._open_falsely(number, name_slot(team, wanted.slot.number + ahead), guess, guess)
 
     def _open_falsely(self, number, slot, true, false):
@@ -244,15 +352,22 @@ class Schedule(LedgerSwarm):
         elif slot not in agent.false_reports:
             self.call(number, "open_with_lie", slot, self.rng.choice([true, false, false]), false)
 
-    # The scheduler
+    # The oracle's view
 
     def carry_out(self, number, effects):
         if number not in self.honest:
             super().carry_out(number, effects)
             return
+        records = [effect.record for effect in effects if isinstance(effect, Persist)]
+        messages = [(effect.to, effect.message) for effect in effects if isinstance(effect, Send)]
+        self.oracle.check_pushes(number, records, messages)
+        applied = [effect.slot for effect in effects if isinstance(effect, SlotApplied)]
+        for slot in applied:
+            store = self.hosts[number].keeper.store.open_team(find_team(slot))
+            self.oracle.see_certificate(store.read_certificate(slot.number))
         # Crashes matter most beside a write.
-        has_write = any(isinstance(effect, Persist | SlotApplied) for effect in effects)
-        is_killed = self.now < self.storm and has_write and self.rng.random() < self.crashes
+        may_crash = self.now < self.storm and (records or applied)
+        is_killed = may_crash and self.rng.random() < self.crashes
         done = effects[: self.rng.randint(0, len(effects))] if is_killed else effects
         super().carry_out(number, done)
         for effect in done:
@@ -262,40 +377,83 @@ class Schedule(LedgerSwarm):
 
     def _observe(self, agent, effect):
         match effect:
-            case Persist():
-                self.oracle.see_record(agent, effect.record)
+            case Persist(record):
+                self.oracle.see_record(agent, record)
+                if record[0] == Content.LOCK:
+                    self._count_lock()
+            case Collapse():
+                slot = self._find_slot(effect.token)
+                self.oracle.see_fusion(agent, slot, effect.reports, self._fuse(effect).encoded)
             case SlotApplied(slot, results):
-                team = find_team(slot)
-                for result in results:
-                    receipt = result.receipt and result.receipt.encoded
-                    self.oracle.see_verdict(team, slot.number, result.entry, receipt)
-                    self.market.note_result(team, result)
-                    self.features.add(f"verdict: {result.cause or 'commit'}")
-                    self._note_verdict(agent, result.entry)
+                self._observe_results(agent, slot, results)
             case ReceiptArrived(receipt):
                 for owner, entry in list(self.waiting):
                     if owner == agent and entry.body == receipt.body:
                         self._note_verdict(agent, entry)
+            case TeamCaptured(_, reason):
+                raise Violation(f"a ledger halts or forks: {reason}")
+
+    def _find_slot(self, token):
+        """Return the team and the number of the slot whose id begins a fusion's `token`."""
+        for team, ledgers in self.oracle.ledgers.items():
+            for number in reversed(range(len(ledgers) + 1)):
+                if token.startswith(name_slot(team, number).id):
+                    return team, number
+        raise Violation("an honest member fuses a slot far beyond the last certificate")
+
+    def _observe_results(self, agent, slot, results):
+        team = find_team(slot)
+        told = [(r.entry, r.verdict, r.receipt and r.receipt.encoded) for r in results]
+        self.oracle.check_results((team, slot.number), told)
+        for result in results:
+            self.market.note_result(team, result)
+            self.features.add(f"verdict: {result.cause or 'commit'}")
+            self._note_verdict(agent, result.entry)
+
+    def send_for_keeper(self, source, effects):
+        for effect in effects if source in self.honest else ():
+            if isinstance(effect, Broadcast):
+                self.oracle.see_forwarded(source, effect.frame)
+        super().send_for_keeper(source, effects)
+
+    # The scheduler
+
+    def send_message(self, source, to, message):
+        if source in self.withholding:
+            gossip = Gossip.decode(message, self.size)
+            own = ((OPENINGS, source), (PRESENCE, source))
+            items = tuple(item for item in gossip.items if (item.topic, item.author) not in own)
+            message = gossip._replace(items=items).encode()
+        super().send_message(source, to, message)
 
     def transmit(self, source, to, hear, message):
         rng = self.rng
         author = source % self.size
-        if author + self.size in self.hosts and to % 2 != source // self.size:
+        if self.kinds.get(author) == "twins" and to % 2 != source // self.size:
             return  # each twin talks to half of the swarm, and hears all of it
         if {source, to} <= set(self.honest) and (source in self.island) != (to in self.island):
             return  # liars reach both sides
-        if author not in self.honest and hear == self.hear_keeper:
+        if {source, to} & self.unplugged:
+            return
+        if author in self.kinds and hear == self.hear_keeper:
             message = self.market.falsify_log(message, self.log_lies[author])
-        delays = [HOP] if message else []
+        delays = [self.link_seconds[frozenset({author, to})]] if message else []
         if message and self.now < self.storm:
             copies = 0 if rng.random() < self.loss else 1 + (rng.random() < 0.05)
             delays = [rng.random() * (1 if rng.random() < 0.05 else 0.03) for _ in range(copies)]
         for receiver, delay in itertools.product((to, to + self.size), delays):
             if receiver in self.hosts:
-                self.call_later(delay, hear, receiver, message, author)
+                self.call_later(delay, self._deliver, self.genesis, hear, receiver, message, author)
+
+    def _deliver(self, genesis, hear, receiver, message, author):
+        if genesis is self.genesis and receiver not in self.unplugged:  # a handover ends all links
+            hear(receiver, message, author)
 
     def hear_keeper(self, number, message, source):
         try:
+            is_entry = decode_message(message)[0] == LedgerMessage.SIGNED_ENTRY
+            if is_entry and number in self.kinds and source in self.honest:
+                self.market.overheard.append(message)
             super().hear_keeper(number, message, source)
         except InvalidInput:
             require({source, number} - set(self.honest), "a keeper refuses an honest message")
@@ -313,51 +471,72 @@ class Schedule(LedgerSwarm):
         return self.rng.choice([0, 0, 0.05]) if self.now < self.storm else 0
 
     def choose_judge_delay(self, number):
+        if self.calm_judge_seconds:
+            return self.calm_judge_seconds[number % self.size]
         has_entries = any(replica.queue for replica in self.hosts[number].keeper.replicas.values())
         if number == self.laggard and not has_entries:
             return LAG
-        return self.rng.uniform(0, self.judge_seconds * (4 if self.now < self.storm else 1))
+        return self._draw_judge_delay(number, 4 if self.now < self.storm else 1)
+
+    def _draw_judge_delay(self, number, factor):
+        has_judge = self.judges[number % self.size] is not Judge.NONE
+        return self.rng.uniform(0, factor * self.judge_seconds) if has_judge else 0
 
     # The end
 
     def run_and_judge(self):
         """Return the features of the run. Raises `Violation`."""
-        while (self.actions or self.waiting) and not self._is_starved():
+        while self.actions or self.waiting or self.is_handover_due:
             self.run_until(self.now + DELTA)
-        is_starved = self._is_starved()
+            starts = (max(since, self.storm) for _, since in self.waiting.values())
+            is_starved = any(self.now > start + PATIENCE for start in starts)
+            require(not is_starved, "an honest entry is starved")
+            is_paying = self.now < self.storm + PATIENCE or all(self.market.coins.values())
+            require(is_paying, "the first issue of a team is refused")
         self.is_attacked = False
+        self._come_to_rest()
+        for entry in self.submitted:
+            self.oracle.check_settled(entry)
+        team = self.rng.choice(self.roster.prefixes)
+        pairs = itertools.combinations(self.oracle.members.teams[team], 2)
+        if all(itertools.starmap(self.oracle.members.are_linked, pairs)):
+            self._calm_down()
+            self._come_to_rest()
+            Trials(self, team).run()
+        return self.features | self.oracle.features
+
+    def _calm_down(self):
+        """Turn the liars into honest members, and give each judge a short and fixed time."""
+        liars = list(self.kinds)
+        self.kinds = {}
+        self.withholding.clear()
+        self.unplugged.update(number for number in self.hosts if number >= self.size)
+        self.calm_judge_seconds = {n: self._draw_judge_delay(n, 1 / 4) for n in range(self.size)}
+        for liar in liars:
+            self.hosts[liar].records = []
+            self.restart_agent(liar)
+
+    def _come_to_rest(self):
         self.run_until(max(self.now, self.storm) + 2 * PERIOD)
         deadline = self.now + PATIENCE
-        while not is_starved and self.now < deadline and not self._is_at_rest():
+        while self.now < deadline and not self._is_at_rest():
             self.run_until(self.now + DELTA)
         self._show_certificates()
-        self.oracle.replay()
-        for agent in self.honest:
-            require(not self.list_effects(agent, TeamCaptured), "a ledger halts or forks")
-        require(not is_starved, "an honest entry is starved")
+        self.oracle.check_supply()
         for agent in self.honest:
             keeper = self.hosts[agent].keeper
             self.oracle.check_wallet(agent, dict(keeper.store.list_coins(keeper.key)))
         require(self._is_at_rest(), "the swarm does not come to rest")
-        for team, book in self.oracle.books.items():
-            if book.imported:
-                self.features.add("coin of another team spent")
-            if book.tip.height < len(self.oracle.certificates[team]):
-                self.features.add("void slot")
-        return self.features
-
-    def _is_starved(self):
-        starts = (max(since, self.storm) for _, since in self.waiting.values())
-        return any(self.now > start + PATIENCE for start in starts)
 
     def _is_at_rest(self):
         """Tell whether no entry waits, and all honest members have all that their teams have."""
-        keepers = [self.hosts[agent].keeper for agent in self.honest]
+        agents = (agent for agent in range(self.size) if agent not in self.kinds)
+        keepers = [self.hosts[agent].keeper for agent in agents]
         for keeper in keepers:
-            for replica in keeper.replicas.values():
-                state = replica.state
-                is_behind = state.slot.number < state.store.count_certified()
-                if replica.queue or state.agenda.entries or is_behind:
+            for team in keeper.teams:
+                replica = keeper.replicas[team]
+                is_behind = replica.state.slot.number < len(self.oracle.certificates[team])
+                if replica.queue or replica.state.waiting or is_behind:
                     return False
         for log in itertools.starmap(LogId, itertools.product(self.roster.prefixes, repeat=2)):
             holders = (keeper for keeper in keepers if set(log) & set(keeper.teams))
@@ -374,9 +553,13 @@ class Schedule(LedgerSwarm):
 
 
 def run_schedules(count, first=0):
-    """Run consecutive seeds. Count the runs with each feature, and return the longest wait."""
+    """Run consecutive seeds. Count the runs with each feature, and return the longest waits.
+
+    Those are the seconds until a verdict, and the slots until a returning member's entry is listed.
+    """
     counts = Counter()
     longest_wait = 0
+    most_slots = 0
     for seed in range(first, first + count):
         with contextlib.closing(Schedule(seed)) as schedule:
             try:
@@ -385,15 +568,17 @@ def run_schedules(count, first=0):
                 error.add_note(f"seed {seed}")
                 raise
         longest_wait = max(longest_wait, schedule.longest_wait)
-    return counts, longest_wait
+        most_slots = max(most_slots, schedule.slots_after_return)
+    return counts, longest_wait, most_slots
 
 
 if __name__ == "__main__":
     count, first = [*map(int, sys.argv[1:]), 0][:2]
     started = time.process_time()
-    counts, longest_wait = run_schedules(count, first)
+    counts, longest_wait, most_slots = run_schedules(count, first)
     for feature, runs in sorted(counts.items()):
         print(f"{runs:7,}  {feature}")
     each = f"{1000 * (time.process_time() - started) / count:.0f} ms each"
     print(f"{count:7,}  schedules of ledgers without a violation, {each}")
     print(f"On a timely network, the slowest verdict took {longest_wait / DELTA:.0f} Δ.")
+    print(f"A returning member's entry was listed within {most_slots} slots.")
