@@ -20,6 +20,7 @@ from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device, open_idle_device
 from tmesh.fusion import KINDS
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.support.compiled import defer_readers, stop_interpreting
 from tmesh.support.errors import FileError, ToolError
@@ -129,7 +130,7 @@ class LazyKernels:
 
 
 def _defers_geometry(rules: SectionRules) -> bool:
-    return rules.ledger_version >= 2
+    return rules.ledger_version > 0 and VERSIONS[rules.ledger_version].defers_geometry
 
 
 def _compile_geometry(config: CoreConfig, agents: int) -> None:

@@ -1,6 +1,7 @@
 """The causes for which a transfer does not commit, and the errors that tell them."""
 
 import enum
+import itertools
 
 from tmesh.support.errors import TMeshError
 
@@ -43,8 +44,7 @@ class Cause(enum.StrEnum):
     @property
     def is_invalid(self) -> bool:
         """Whether a block has found the entry invalid, as all members do."""
-        causes = list(Cause)
-        return causes.index(self) < causes.index(Cause.RIVAL)
+        return self in _INVALID
 
     @property
     def is_permanent(self) -> bool:
@@ -75,6 +75,8 @@ _MEANINGS = {
     Cause.AMBIGUOUS_ASSET: "several issuers have an asset of this name",
     Cause.ID_REUSED: "an earlier call had this id, and other arguments",
 }
+
+_INVALID = frozenset(itertools.takewhile(lambda cause: cause != Cause.RIVAL, Cause))
 
 _BAD_PROOFS = (Cause.FALSE_RECEIPT, Cause.UNSIGNED, Cause.UNBALANCED, Cause.FALSE_SIGNATURE)
 

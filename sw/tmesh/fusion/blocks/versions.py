@@ -28,6 +28,8 @@ class LedgerVersion(NamedTuple):
     signs_forwarded: bool
     #: "Following": by default, a node follows all teams if there are at most this many.
     max_followed_teams: float
+    #: A node loads the kernels of frames and maps at their first use, and not at its start.
+    defers_geometry: bool
 
 
 VERSIONS = {
@@ -41,6 +43,7 @@ VERSIONS = {
         skips_silent=False,
         signs_forwarded=False,
         max_followed_teams=math.inf,
+        defers_geometry=False,
     ),
     2: LedgerVersion(
         kind="block 2",
@@ -52,5 +55,6 @@ VERSIONS = {
         skips_silent=True,
         signs_forwarded=True,
         max_followed_teams=8,
+        defers_geometry=True,
     ),
 }
