@@ -245,7 +245,7 @@ class Section:
         if self._count_shortfall() > 0:
             self._is_short = True
             self._timeouts += 1  # `try_closing` starts it, once n − f openings have arrived
-            self._skipped = self._silent = 0  # these members may return with the others
+            self._skipped = 0  # the absent members may return with the others
 
     def _count_timeout(self) -> None:
         self._timeouts -= 1
