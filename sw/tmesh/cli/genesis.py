@@ -164,6 +164,10 @@ def genesis(
         liars = max(team.deciders.faults for team in swarm.genesis.teams)
     elif disjoint:
         _report_unlinked(swarm)
+    if present is not None and swarm.genesis.has_ledger:
+        _warn_of_weaker_teams(present, swarm)
+    elif disjoint and not swarm.genesis.has_ledger:
+        print("note: disjoint teams serve a ledger; --ledger-version 2 adds it", file=sys.stderr)
     if swarm.sections.witnesses <= liars:
         print(
             f"note: with witnesses = {swarm.sections.witnesses}, liars can use up a slot "
@@ -207,6 +211,18 @@ def _warn_of_unreachable_teams(swarm: "Swarm") -> None:
             f'{unreachable[0]!r}, so coins may not arrive; give --links, or set follow = "all"'
         )
         print(escape_controls(warning), file=sys.stderr)
+
+
+def _warn_of_weaker_teams(present: "Swarm", swarm: "Swarm") -> None:
+    """Warn of each team that keeps coins, and would tolerate fewer liars than it does."""
+    tolerated = {team.prefix: team.deciders.faults for team in present.genesis.teams}
+    for team in swarm.genesis.teams:
+        if (faults := team.deciders.faults) < tolerated.get(team.prefix, 0):
+            warning = (
+                f"warning: {team.prefix} keeps {len(team.agents)} members, of which only {faults} "
+                f"may be Byzantine instead of {tolerated[team.prefix]}"
+            )
+            print(escape_controls(warning), file=sys.stderr)
 
 
 def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:

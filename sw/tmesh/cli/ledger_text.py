@@ -56,7 +56,8 @@ def summarise_history(history: MergedHistory, labels: KeyLabels) -> Iterator[str
     if history.unlisted:
         yield f"note: {history.unlisted:,} commits are unknown, as the blocks before are missing"
     if history.ignored:
-        yield f"note: {history.ignored:,} certificates are damaged, or not of this swarm file"
+        cause = "damaged, or not of this swarm file, which may be old"
+        yield f"note: {history.ignored:,} certificates are {cause}"
     yield f"digest {history.digest.hex()}"
 
 

@@ -335,6 +335,18 @@ def test_the_links_follow_the_members_through_a_change(change, links, is_joined)
     assert read_links("next.json", generation=0) == CHAIN
 
 
+def test_a_change_that_weakens_a_team_with_coins_gets_a_warning():
+    make_disjoint_chain()
+    warning = "team0/ keeps 3 members, of which only 0 may be Byzantine instead of 1"
+    assert warning in read_notes(f"{REPLACE} --without robot1:7400")
+    assert "warning" not in read_notes(f"{REPLACE} 9.json --without robot1:7400")
+
+
+def test_disjoint_teams_without_a_ledger_get_a_note():
+    make_disjoint_chain()
+    assert "serve a ledger" in read_notes(f"{EIGHT} --links links.csv --disjoint")
+
+
 def test_a_new_table_keeps_the_teams_disjoint():
     make_disjoint_chain()
     write_chain("1,3\n3,5\n5,7\n7,2\n2,4\n4,6\n6,8")

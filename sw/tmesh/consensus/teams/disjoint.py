@@ -88,7 +88,7 @@ def list_disjoint_risks(mesh: "nx.Graph[int]", teams: Sequence[Team]) -> list[st
     risk = compute_capture_risk(weakest.deciders)
     capture = (
         f"if a random tenth of the members lie, they capture the weakest team, {weakest.prefix}, "
-        f"with a probability of {100 * risk:.2g} %; larger teams are safer"
+        f"with a probability of {100 * risk:.2g} %; large teams of 3f + 1 members are the safest"
     )
     notes = [capture]
     if len(teams) > 1:
