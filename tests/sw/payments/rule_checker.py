@@ -76,7 +76,7 @@ CASES = {
     Case(4, 2, ("threshold n − f − 1",)): "invalid entry|two rivals",
     Case(4, 1, ("threshold n − f − 1", "vouchers not in common")): "two rivals",
     # Among four members, 2f + 1 is n − f. Among five, it is n − f − 1.
-    **{Case(5, liars, ("threshold 2f + 1",)): None for liars in (1, 2)},
+    Case(5, 2, ("threshold 2f + 1",)): None,
     Case(5, 1, ("threshold 2f + 1", "vouchers not in common")): "two rivals",
     **{
         Case(members, liars, (fault,)): complaint

@@ -14,36 +14,21 @@ import sys
 import time
 from collections import Counter
 
-from tmesh.consensus.seam import Broadcast, Persist, Send, SetTimer
+from tmesh.consensus.seam import Broadcast, Persist, Send
 from tmesh.consensus.sections import Collapse
-from tmesh.consensus.sections.items import OPENINGS
-from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.records import Content
-from tmesh.consensus.sections.returns import PRESENCE
-from tmesh.consensus.wire.bitmasks import bits
-from tmesh.fusion.blocks.header import Tip
-from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.payments import Transfer
 from tmesh.payments.keeper import ReceiptArrived, SlotApplied, TeamCaptured
-from tmesh.payments.logs import LedgerMessage, decode_message, encode_message
 from tmesh.payments.roster import find_team, name_slot
 from tmesh.payments.store import LogId
 from tmesh.payments.wallet import PaymentOrder, Wallet
-from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion, FalseWitness
-from tmesh.support.errors import InvalidInput
 
-from .attacks import FORWARDING_LIES, LOG_LIES, REPORT_LIES, Market, Whisperer
-from .generations import ChangingSwarm
-from .harness import DELTA, HOP, PERIOD
+from .harness import DELTA, PERIOD
 from .layouts import draw_swarm
+from .liars import AttackedSwarm
 from .oracle import PLAIN, SURE, Judge, Oracle, find_belief_range
 from .trials import Trials
 from .violation import Violation, require
-
-#: The liars' ways to vote and relay. Their lies about the ledger come on top.
-KINDS = ["mute", "black-hole", "quit", "garbage", "stubborn", "equivocate", "late", "selective"]
-KINDS += ["censor", "hide-lock", *2 * ["whisper", "withhold"], *6 * ["evidence"], *4 * ["twins"]]
-LIARS = COLLUDERS | {"whisper": Whisperer, "withhold": FalseWitness}
 
 #: The rule `ledger` before and after a handover.
 VERSIONS = {"version 1": (True, True), "version 2": (2, 2), "upgrade": (True, 2)}
@@ -55,60 +40,40 @@ PATIENCE = 200 * DELTA
 #: timely while it has entries, since the ledger promises nothing for those of a late report.
 LAG = 5 * DELTA
 
-#: The delays of unequal links. A member waits Δ/2 for a vouched entry, so none is longer.
-LINK_SECONDS = (0.02 * DELTA, 0.45 * DELTA)
-
 #: The actions of the honest users in each team, after their first issues.
 ACTIONS = 6
 
 
-class Schedule(ChangingSwarm):
+class Schedule(AttackedSwarm):
     """One drawn run."""
 
     def __init__(self, seed):
-        rng = self.rng = random.Random(seed)
+        rng = random.Random(seed)
         layout, size, liars, options = draw_swarm(rng)
         (versions,) = rng.choices(list(VERSIONS), [1, 3, 2])
         options["ledger"], self.next_ledger = VERSIONS[versions]
         options["witnesses"] = rng.choice([1, 2])
-        super().__init__(size, hashed_proposals=seed % 2 == 1, **options)
-        self.features = {f"layout: {layout}", f"rules: {versions}"}
-        self.honest = [agent for agent in range(size) if agent not in liars]
-        self._draw_network()
+        super().__init__(rng, size, liars, hashed_proposals=seed % 2 == 1, **options)
+        self.features |= {f"layout: {layout}", f"rules: {versions}"}
         self._draw_judges()
         honest_judges = {agent: self.judges[agent] for agent in self.honest}
         self.oracle = Oracle(self.genesis.encoded, honest_judges)
-        self.market = Market(self.roster, self.signers, rng)
         #: By member and entry: the team, and the time since which the entry waits for its verdict.
         self.waiting = {}
         self.submitted = []
         self.longest_wait = 0
         self.slots_after_return = 0
         self.actions = ACTIONS * len(self.roster.teams)
-        self._draw_liars(liars)
         twins = [liar + size for liar in liars if self.kinds[liar] == "twins"]
         for number in [*range(size), *twins]:
             self.add_host(number, follows_all=rng.random() < 0.5)
         for number in [*liars, *twins]:
-            self.call_later(0, self._attack, number)
+            self.call_later(0, self.attack, number)
         self._plan_storm()
         self._plan_handover(is_needed=versions == "upgrade")
         for team in self.roster.prefixes:
             self.call_later(0, self._issue, self._draw_member(team), team)
         self.call_later(DELTA, self._act)
-
-    def _draw_network(self):
-        rng = self.rng
-        self.storm = rng.choice([0, 1, 2, 3])
-        self.loss = rng.choice([0, 0, 0.05, 0.3])
-        self.crashes = rng.choice([0, 0.01, 0.05])
-        pairs = map(frozenset, itertools.combinations(range(self.size), 2))
-        self.link_seconds = dict.fromkeys(pairs, HOP)
-        if rng.random() < 0.7:
-            self.features.add("unequal links")
-            self.link_seconds = {pair: rng.uniform(*LINK_SECONDS) for pair in self.link_seconds}
-        #: The agents that neither send nor hear anything.
-        self.unplugged = set()
 
     def _draw_judges(self):
         rng = self.rng
@@ -119,22 +84,7 @@ class Schedule(ChangingSwarm):
         self.judge_seconds = rng.choice([0, DELTA / 4, DELTA])
         self.laggard = rng.choice(self.honest) if rng.random() < 0.3 else None
         #: By agent: the fixed time of its judge in the trials. It is empty before them.
-        self.calm_judge_seconds = {}
-
-    def _draw_liars(self, liars):
-        rng = self.rng
-        self.is_attacked = True
-        self.collusion = Collusion({liar: self.signers[liar] for liar in liars}, rng)
-        self.kinds = {liar: rng.choice(KINDS) for liar in liars}
-        self.report_lies = {liar: rng.sample(REPORT_LIES, rng.randint(2, 5)) for liar in liars}
-        self.log_lies = {liar: rng.choice(LOG_LIES) for liar in liars}
-        self.forwarding_lies = {liar: rng.choice(FORWARDING_LIES) for liar in liars}
-        #: The agents whose reports and presence never leave them.
-        self.withholding = {liar for liar in liars if self.kinds[liar] == "withhold"}
-        for liar in liars:
-            self.features.add(f"liar: {self.kinds[liar]}")
-            self.features.add(f"liar's logs: {self.log_lies[liar]}")
-            self.features.update(f"liar's reports: {lie}" for lie in self.report_lies[liar])
+        self.calm_judge_seconds = []
 
     def _plan_storm(self):
         rng = self.rng
@@ -151,14 +101,6 @@ class Schedule(ChangingSwarm):
         self.oracle.see_restart(number)
         super().restart_agent(number)
         self.hosts[number].keeper.vouches &= self.judges[number % self.size] is not Judge.CAUTIOUS
-
-    def make_ledger_agent(self, number):
-        kind = self.kinds.get(number % self.size, "twins")
-        if kind == "twins":
-            return super().make_ledger_agent(number)
-        colluder = LIARS[kind](self.genesis, number, self.collusion)
-        colluder.adopt_mandate(self.find_mandate(number))
-        return colluder
 
     # The handover
 
@@ -266,8 +208,11 @@ class Schedule(ChangingSwarm):
         self.submitted.append(entry)
         self.submit(agent, entry, team)
 
+    def list_open_entries(self):
+        return [entry for _, entry in self.waiting]
+
     def submit(self, number, entry, team):
-        self.oracle.see_entries([entry])
+        self.note_entries([entry])
         super().submit(number, entry, team)
 
     def _note_verdict(self, agent, entry):
@@ -288,71 +233,10 @@ class Schedule(ChangingSwarm):
             elif owner == agent:
                 self.submit(agent, entry, team)
 
-    def report(self, number, wanted):
-        if number % self.size in self.kinds:
-            self._report_falsely(number, wanted)
-            return
-        host = self.hosts[number]
-        judge = self.judges[number % self.size]
-        ranges = (find_belief_range(judge, v.transfer.memo, v.spent) for v in wanted.transfers)
-        beliefs = list(itertools.starmap(self.rng.uniform, ranges))
-        self.carry_out(number, host.keeper.report(host.agent, wanted.slot, beliefs))
-
-    # Liars
-
-    def _attack(self, number):
-        """Keep a liar's ledgers busy, and have honest members list its entries too."""
-        if not self.is_attacked:
-            return
-        keeper = self.hosts[number].keeper
-        for team in keeper.teams:
-            keeper.replicas[team].demand_height(keeper.replicas[team].state.tip.height + 1)
-        if len(self.roster.teams) > 1 or "forges" in self.report_lies[number % self.size]:
-            self._forward_forgeries(number)
-        self.plan_step(number)
-        self.call_later(PERIOD, self._attack, number)
-
-    def _forward_forgeries(self, number):
-        rng = self.rng
-        signer = self.signers[number % self.size]
-        entries = self.market.forge(rng.choice(self.roster.prefixes), signer.public)[:2]
-        self.oracle.see_entries(entries)
-        receivers = list(bits(self.genesis.neighbours[signer.author]))
-        if self.roster.version == 1:
-            origin = rng.randrange(len(self.roster.prefixes))
-            messages = [encode_message(LedgerMessage.ENTRY, origin, *entry) for entry in entries]
-        else:
-            lie = self.forwarding_lies[signer.author]
-            self.features.add(f"liar's forwarding: {lie}")
-            period = round(self.now / PERIOD)
-            messages = self.market.abuse_forwarding(signer, period, entries, lie)
-            receivers = [rng.choice(receivers)] if lie == "to one member" else receivers
-        self.send_for_keeper(number, [Send(to, each) for each in messages for to in receivers])
-
-    def _report_falsely(self, number, wanted):
-        keeper = self.hosts[number].keeper
-        team = find_team(wanted.slot)
-        replica = keeper.replicas[team]
-        if replica.state.slot != wanted.slot:
-            return
-        lies = self.report_lies[number % self.size] if self.is_attacked else []
-        true = replica.build_evidence([1] * len(wanted.transfers))
-        heard = [*replica.state.agenda.entries, *(entry for _, entry in self.waiting)]
-        false = self.market.falsify_report(true, team, keeper.key, lies, heard)
-        self.oracle.see_entries(false.entries)
-        self._open_falsely(number, wanted.slot, true, false)
-        for ahead in (1, 2) if "opens early" in lies and self.rng.random() < 0.5 else ():
-            guess = BlockEvidence(Tip(), [], [], version=true.version)
-            self._open_falsely(number, name_slot(team, wanted.slot.number + ahead), guess, guess)
-
-    def _open_falsely(self, number, slot, true, false):
-        agent = self.hosts[number].agent
-        if not isinstance(agent, Colluder):
-            self.call(number, "open", slot, false)
-        elif slot not in agent.false_reports:
-            self.call(number, "open_with_lie", slot, self.rng.choice([true, false, false]), false)
-
     # The oracle's view
+
+    def note_entries(self, entries):
+        self.oracle.see_entries(entries)
 
     def carry_out(self, number, effects):
         if number not in self.honest:
@@ -416,59 +300,17 @@ class Schedule(ChangingSwarm):
                 self.oracle.see_forwarded(source, effect.frame)
         super().send_for_keeper(source, effects)
 
-    # The scheduler
+    # Judges
 
-    def send_message(self, source, to, message):
-        if source in self.withholding:
-            gossip = Gossip.decode(message, self.size)
-            own = ((OPENINGS, source), (PRESENCE, source))
-            items = tuple(item for item in gossip.items if (item.topic, item.author) not in own)
-            message = gossip._replace(items=items).encode()
-        super().send_message(source, to, message)
-
-    def transmit(self, source, to, hear, message):
-        rng = self.rng
-        author = source % self.size
-        if self.kinds.get(author) == "twins" and to % 2 != source // self.size:
-            return  # each twin talks to half of the swarm, and hears all of it
-        if {source, to} <= set(self.honest) and (source in self.island) != (to in self.island):
-            return  # liars reach both sides
-        if {source, to} & self.unplugged:
+    def report(self, number, wanted):
+        if number % self.size in self.kinds:
+            self.report_falsely(number, wanted)
             return
-        if author in self.kinds and hear == self.hear_keeper:
-            message = self.market.falsify_log(message, self.log_lies[author])
-        delays = [self.link_seconds[frozenset({author, to})]] if message else []
-        if message and self.now < self.storm:
-            copies = 0 if rng.random() < self.loss else 1 + (rng.random() < 0.05)
-            delays = [rng.random() * (1 if rng.random() < 0.05 else 0.03) for _ in range(copies)]
-        for receiver, delay in itertools.product((to, to + self.size), delays):
-            if receiver in self.hosts:
-                self.call_later(delay, self._deliver, self.genesis, hear, receiver, message, author)
-
-    def _deliver(self, genesis, hear, receiver, message, author):
-        if genesis is self.genesis and receiver not in self.unplugged:  # a handover ends all links
-            hear(receiver, message, author)
-
-    def hear_keeper(self, number, message, source):
-        try:
-            is_entry = decode_message(message)[0] == LedgerMessage.SIGNED_ENTRY
-            if is_entry and number in self.kinds and source in self.honest:
-                self.market.overheard.append(message)
-            super().hear_keeper(number, message, source)
-        except InvalidInput:
-            require({source, number} - set(self.honest), "a keeper refuses an honest message")
-            self.features.add("false message refused")
-
-    def choose_duration(self, number, effect):
-        seconds = super().choose_duration(number, effect)
-        if self.now >= self.storm:
-            return seconds
-        if isinstance(effect, SetTimer):
-            return seconds * self.rng.choice([0.1, 0.5, 1, 1, 1.5])
-        return self.rng.choice([0, 0, 0, 0, 0.1, 0.6])
-
-    def choose_step_delay(self):
-        return self.rng.choice([0, 0, 0.05]) if self.now < self.storm else 0
+        host = self.hosts[number]
+        judge = self.judges[number % self.size]
+        ranges = (find_belief_range(judge, v.transfer.memo, v.spent) for v in wanted.transfers)
+        beliefs = list(itertools.starmap(self.rng.uniform, ranges))
+        self.carry_out(number, host.keeper.report(host.agent, wanted.slot, beliefs))
 
     def choose_judge_delay(self, number):
         if self.calm_judge_seconds:
@@ -500,21 +342,11 @@ class Schedule(ChangingSwarm):
         team = self.rng.choice(self.roster.prefixes)
         pairs = itertools.combinations(self.oracle.members.teams[team], 2)
         if all(itertools.starmap(self.oracle.members.are_linked, pairs)):
-            self._calm_down()
+            self.calm_judge_seconds = [self._draw_judge_delay(n, 1 / 4) for n in range(self.size)]
+            self.reform_liars()
             self._come_to_rest()
             Trials(self, team).run()
         return self.features | self.oracle.features
-
-    def _calm_down(self):
-        """Turn the liars into honest members, and give each judge a short and fixed time."""
-        liars = list(self.kinds)
-        self.kinds = {}
-        self.withholding.clear()
-        self.unplugged.update(number for number in self.hosts if number >= self.size)
-        self.calm_judge_seconds = {n: self._draw_judge_delay(n, 1 / 4) for n in range(self.size)}
-        for liar in liars:
-            self.hosts[liar].records = []
-            self.restart_agent(liar)
 
     def _come_to_rest(self):
         self.run_until(max(self.now, self.storm) + 2 * PERIOD)
