@@ -337,7 +337,7 @@ def test_the_links_follow_the_members_through_a_change(change, links, is_joined)
 
 def test_a_change_that_weakens_a_team_with_coins_gets_a_warning():
     make_disjoint_chain()
-    warning = "team0/ keeps 3 members, of which only 0 may be Byzantine instead of 1"
+    warning = "/ keeps 3 members, of which only 0 may be Byzantine instead of 1"
     assert warning in read_notes(f"{REPLACE} --without robot1:7400")
     assert "warning" not in read_notes(f"{REPLACE} 9.json --without robot1:7400")
 
