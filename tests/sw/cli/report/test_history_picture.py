@@ -85,7 +85,7 @@ def test_a_parent_comes_first_even_if_its_child_has_the_lower_height():
 
 
 def test_each_class_has_its_symbols_and_a_captured_team_is_marked():
-    history = merge_random(0, captured=["a"], loss=0.05, tricks=["mint", "malformed", "phantom"])
+    history = merge_random(0, captured=["a"], loss=0.2, tricks=["mint", "malformed", "phantom"])
     axes = plot(history)
     for kind in CLASSES:
         assert len(find_marks(axes, kind)) == len(getattr(history, kind)) > 0
