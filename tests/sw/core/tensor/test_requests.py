@@ -117,7 +117,8 @@ def test_every_device_warns_of_vanished_steps(instruction, caplog):
             caplog.clear()
             device.run_request(sound)
             device.run_request(empty)
-            (message,) = caplog.messages
+            # The notice of a fallback comes once in a process, so perhaps in this test.
+            (message,) = (record.message for record in caplog.records if record.name == "tmesh")
             assert "the weight of 3 steps vanished" in message
 
 
