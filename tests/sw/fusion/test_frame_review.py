@@ -14,7 +14,7 @@ def test_wrong_frames_of_the_default_are_replaced_unless_the_caller_chose(caplog
     trial = MeshTrial(MESHES["grid of 64, 5 % random"](4003))
     for choice in {"arithmetic": 1}, {"config": "default"}, {"device": "model"}:
         assert trial.measure_errors(tmesh.fuse(trial.evidence, **choice).value).max() > 8
-    assert not caplog.text
+    assert all(record.name == "tmesh.tiers" for record in caplog.records)  # once in a process
     fused = tmesh.fuse(trial.evidence)
     assert (fused.corrected, fused.backed) == (True, True)
     assert trial.measure_errors(fused.value).max() < 8
