@@ -1,5 +1,7 @@
 """The liars of a schedule: when they use the `attacks`, and how they relay."""
 
+from abc import ABC, abstractmethod
+
 from tmesh.consensus.seam import Send
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.header import Tip
@@ -20,7 +22,7 @@ KINDS += ["censor", "hide-lock", *2 * ["whisper", "withhold"], *6 * ["evidence"]
 LIARS = COLLUDERS | {"whisper": Whisperer, "withhold": FalseWitness}
 
 
-class AttackedSwarm(StormySwarm):
+class AttackedSwarm(StormySwarm, ABC):
     """A swarm in which the agents `liars` attack while `is_attacked` is set."""
 
     def __init__(self, rng, size, liars, **options):
@@ -39,13 +41,13 @@ class AttackedSwarm(StormySwarm):
             self.features.add(f"liar's logs: {self.log_lies[liar]}")
             self.features.update(f"liar's reports: {lie}" for lie in self.report_lies[liar])
 
+    @abstractmethod
     def list_open_entries(self):
         """Return the honest users' entries without a verdict. The liars know them all."""
-        raise NotImplementedError
 
+    @abstractmethod
     def note_entries(self, entries):
         """Note the entries that a liar is about to send."""
-        raise NotImplementedError
 
     def reform_liars(self):
         """Restart each liar as an honest agent, and unplug its twin."""

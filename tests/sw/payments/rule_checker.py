@@ -308,15 +308,15 @@ class Search:
         honest = itertools.combinations_with_replacement(choices, section.honest)
         lying = itertools.combinations_with_replacement(lies, section.lying)
         question = BlockEvidence(Tip(), [], [], version=2)
-        found = {}
+        vouches_by_marks = {}
         for truths, untruths in itertools.product(honest, lying):
             flags = truths + untruths
             key = tuple(map(leaves.index, leaves)), tuple(sorted(flags)), section.dissenting
             if key not in self._fused_marks:
                 value = self._fuse(section, question, [], entries, select_leaves(leaves, key[1]))
                 self._fused_marks[key] = value.answer.header.marks
-            found[self._fused_marks[key]] = flags
-        return found
+            vouches_by_marks[self._fused_marks[key]] = flags
+        return vouches_by_marks
 
 
 def select_leaves(leaves, flags):
