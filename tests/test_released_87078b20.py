@@ -26,9 +26,11 @@ from tests.test_released_b462a5ac import check_keys, check_names, check_stored_v
 from tests.test_released_ba513708 import check_commands_and_scenarios
 from tests.waiting import await_condition, run_patiently
 from tmesh.cli.main import main
+from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
 from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
+from tmesh.payments.refusals import MayStillCommit
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
@@ -377,3 +379,20 @@ def test_the_socket_and_the_commands_keep_their_keys_and_statuses(release, capsy
             assert nodes["0"].status()["ledger"]["teams"][""]["halted"] is None
 
     run_patiently(work())
+
+
+def test_a_ledger_client_still_calls_through_a_given_connector(tmp_path):
+    commands = []
+
+    def connect(command, arguments, timeout, on_sent, /):
+        commands.append((command, arguments, timeout))
+        on_sent()
+        if "issue" in arguments:
+            raise TimeoutError
+        yield {"ledger": {"key": "0a0b"}}
+
+    client = LedgerClient(tmp_path, 5.0, connect)
+    assert client.key == b"\x0a\x0b"
+    assert commands == [("status", {}, 5.0)]
+    with pytest.raises(MayStillCommit):
+        client.issue(1, "credit")

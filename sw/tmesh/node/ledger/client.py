@@ -7,7 +7,7 @@ from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger import plain
 from tmesh.node.ledger.calls import Holding
 from tmesh.node.ledger.keys import KeyName
-from tmesh.node.ledger.requests import LedgerRequests, Order
+from tmesh.node.ledger.requests import Connector, LedgerRequests, Order
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import NO_LEDGER
 from tmesh.payments.state import TransferResult
@@ -23,8 +23,10 @@ class LedgerClient:
     restarts for a change of members, the call is repeated with the same id.
     """
 
-    def __init__(self, folder: Path, timeout: float | None) -> None:
-        self._requests = LedgerRequests(folder, timeout)
+    def __init__(
+        self, folder: Path, timeout: float | None, connect: Connector | None = None
+    ) -> None:
+        self._requests = LedgerRequests(folder, timeout, connect)
 
     @property
     def key(self) -> bytes:
@@ -92,7 +94,7 @@ class LedgerClient:
     def receipt(self, transfer_id: bytes) -> Receipt | None:
         """Return the receipt of a transfer that the node knows to have committed, or else None."""
         arguments = plain.describe_fields({"id": transfer_id})
-        reply = self._requests.ask({"ledger": {"receipt": arguments}})
+        reply = self._requests.ask("ledger", {"receipt": arguments})
         return None if reply["receipt"] is None else plain.parse_receipt(reply)
 
     def watch(self) -> Iterator[TransferResult]:
@@ -100,7 +102,7 @@ class LedgerClient:
         yield from map(plain.parse_result, self._requests.watch())
 
     def _read_status(self, key: str) -> bytes:
-        status = self._requests.ask({"status": {}})
+        status = self._requests.ask("status", {})
         if "ledger" not in status:
             raise NotSupported(NO_LEDGER)
         return bytes.fromhex(status["ledger"][key])

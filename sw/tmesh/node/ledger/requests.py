@@ -6,7 +6,7 @@ The commands `pay` and `balance` need no more, so this module must load nothing 
 import contextlib
 import math
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -20,6 +20,12 @@ from tmesh.support.errors import InvalidInput, LinkError
 _GRACE = 2.0
 
 _MAX_ID_LENGTH = 200
+
+Replies = Generator[dict[str, Any], None, None]
+
+#: Sends a command and its arguments to the node, and yields the replies. It also takes the seconds
+#: to wait for each reply, and a function to call once the node has the command.
+Connector = Callable[[str, Any, float | None, Callable[[], None]], Replies]
 
 
 class Order(NamedTuple):
@@ -38,9 +44,12 @@ class LedgerRequests:
     it is repeated after a change of members, which can renumber the agents.
     """
 
-    def __init__(self, folder: Path, timeout: float | None = None) -> None:
+    def __init__(
+        self, folder: Path, timeout: float | None = None, connect: Connector | None = None
+    ) -> None:
         self._folder = folder
         self._timeout = timeout
+        self._connect = self._connect_to_socket if connect is None else connect
 
     def issue(
         self, order: Order, to: KeyName | None, call_id: str | None, timeout: float | None
@@ -68,16 +77,17 @@ class LedgerRequests:
     ) -> list[dict[str, Any]]:
         """Return the holdings or the coins of the node, or of another `owner`."""
         rows: list[dict[str, Any]]
-        rows = self.ask({"ledger": {call: self._name_key("owner", owner)}})[call]
+        rows = self.ask("ledger", {call: self._name_key("owner", owner)})[call]
         return rows
 
     def watch(self) -> Iterator[dict[str, Any]]:
         """Yield each verdict from now on."""
-        return stream_replies(self._folder, {"ledger": {"watch": {}}}, self._timeout)
+        return self._connect("ledger", {"watch": {}}, self._timeout, lambda: None)
 
-    def ask(self, command: Mapping[str, object]) -> dict[str, Any]:
+    def ask(self, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
         """Return the reply to any command that moves no coins."""
-        with contextlib.closing(stream_replies(self._folder, command, self._timeout)) as replies:
+        replies = self._connect(command, arguments, self._timeout, lambda: None)
+        with contextlib.closing(replies):
             return next(replies)
 
     def transfer(
@@ -86,19 +96,24 @@ class LedgerRequests:
         """Return the commit of a call. Raises `MayStillCommit` if the node has it, but is lost."""
         seconds = self._timeout if timeout is None else _check_timeout(timeout)
         patience = None if seconds is None else seconds + _GRACE
-        command = {"ledger": {call: {**arguments, "timeout": seconds}}}
-        connections: list[object] = []
-        replies = stream_replies(self._folder, command, patience, connections.append)
+        request = {call: {**arguments, "timeout": seconds}}
+        sent: list[bool] = []
         try:
+            replies = self._connect("ledger", request, patience, lambda: sent.append(True))
             with contextlib.closing(replies):
                 return next(replies)
         except MayStillCommit:
             raise
         except (LinkError, TimeoutError) as error:
-            if not connections:
+            if not sent:
                 raise
             reason = str(error) if isinstance(error, LinkError) else "the node does not answer"
             raise MayStillCommit(reason, arguments.get("id")) from None
+
+    def _connect_to_socket(
+        self, command: str, arguments: Any, timeout: float | None, on_sent: Callable[[], None]
+    ) -> Replies:
+        return stream_replies(self._folder, {command: arguments}, timeout, lambda _: on_sent())
 
     def _name_key(self, argument: str, name: KeyName | None) -> dict[str, str]:
         if name is None:
