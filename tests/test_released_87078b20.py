@@ -5,6 +5,7 @@ tests/released/87078b20/README.md describes the record.
 
 import asyncio
 import contextlib
+import inspect
 import json
 import shlex
 import socket
@@ -20,17 +21,20 @@ from tests.test_released import ROOT, ask_socket, enter_release, move_to_free_po
 from tests.test_released_0dec8ff3 import run_for_answer
 from tests.test_released_3da3ad1d import hash_values
 from tests.test_released_6b80fc9b import check_interface_and_bench
-from tests.test_released_9ef5dfa6 import MATRIX_SCALE
+from tests.test_released_9ef5dfa6 import MATRIX_SCALE, read_operand
+from tests.test_released_9ef5dfa6 import run_call as run_stored_call
 from tests.test_released_a4464efa import run_to_json
 from tests.test_released_b462a5ac import check_keys, check_names, check_stored_value
 from tests.test_released_ba513708 import check_commands_and_scenarios
 from tests.waiting import await_condition, run_patiently
+from tmesh.cli.genesis import genesis
 from tmesh.cli.main import main
 from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
 from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
 from tmesh.payments.refusals import MayStillCommit
+from tmesh.simulation.payments.result import PaymentResult
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
@@ -62,26 +66,11 @@ def read_complex(name):
         return archive[name].astype(np.int64) @ [1, 1j] / MATRIX_SCALE
 
 
-def read_operand(stored):
-    match stored:
-        case [str(name), int(count)]:
-            return read_complex(name)[:count]
-    return stored
-
-
-def read_gates(stored):
-    if isinstance(stored, int):
-        return tmesh.plan_interference(stored)
-    return [(read_complex(name)[row], tuple(qubits)) for name, row, qubits in stored]
-
-
 def run_call(core, method, *stored):
-    arguments = [*map(read_operand, stored)]
     if method == "weigh":
+        arguments = [read_operand(operand, read_complex) for operand in stored]
         return core.evolve(*arguments, weight=True)
-    if method in ("apply_gates", "evolve_hyperedges"):
-        arguments[0] = read_gates(stored[0])
-    return getattr(core, method)(*arguments)
+    return run_stored_call(core, method, *stored, read_array=read_complex)
 
 
 def read_signed(name):
@@ -396,3 +385,11 @@ def test_a_ledger_client_still_calls_through_a_given_connector(tmp_path):
     assert commands == [("status", {}, 5.0)]
     with pytest.raises(MayStillCommit):
         client.issue(1, "credit")
+
+
+def test_released_arguments_keep_their_places():
+    assert list(inspect.signature(genesis).parameters)[8:11] == ["links", "cell_size", "ledger"]
+    fields = "device seed settings roster requests skipped certificates is_at_rest seconds bytes"
+    fields += " liars captured forged operations host_operations cycles links partitions"
+    released = {name: name for name in fields.split()}
+    assert vars(PaymentResult(*released)).items() >= released.items()

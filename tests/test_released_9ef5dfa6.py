@@ -90,23 +90,23 @@ def read_complex(name):
     return read_matrices()[name] @ [1, 1j] / MATRIX_SCALE
 
 
-def read_operand(stored):
+def read_operand(stored, read_array):
     match stored:
         case [str(name), int(count)]:
-            return read_complex(name)[:count]
+            return read_array(name)[:count]
     return stored
 
 
-def read_gates(stored):
+def read_gates(stored, read_array):
     if isinstance(stored, int):
         return tmesh.plan_interference(stored)
-    return [(read_complex(name)[row], tuple(qubits)) for name, row, qubits in stored]
+    return [(read_array(name)[row], tuple(qubits)) for name, row, qubits in stored]
 
 
-def run_call(device, method, *stored):
-    arguments = [*map(read_operand, stored)]
+def run_call(device, method, *stored, read_array=read_complex):
+    arguments = [read_operand(operand, read_array) for operand in stored]
     if method in ("apply_gates", "evolve_hyperedges"):
-        arguments[0] = read_gates(stored[0])
+        arguments[0] = read_gates(stored[0], read_array)
     return getattr(device, method)(*arguments)
 
 

@@ -72,6 +72,8 @@ def genesis(
             "With --replaces, the number of teams stays."
         ),
     ] = None,
+    ledger: Ledger = False,
+    ledger_version: LedgerVersion = None,
     disjoint: Annotated[
         bool | None,
         typer.Option(
@@ -82,8 +84,6 @@ def genesis(
             show_default=False,
         ),
     ] = None,
-    ledger: Ledger = False,
-    ledger_version: LedgerVersion = None,
 ) -> None:
     """Make the swarm file from the members' cards, or propose a change of members."""
     from tmesh.node.drafting import draft_swarm

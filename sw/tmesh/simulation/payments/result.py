@@ -23,13 +23,12 @@ class PaymentResult:
 
     device: str
     seed: int
-    settings: PaymentSettings
+    settings: PaymentSettings  #: with the `follow` that the agents used
     roster: SwarmRoster  #: `tmesh.merge` takes it as the swarm
     requests: tuple[TransferRequest, ...]
     skipped: int  #: the requests that were not made, since their team had no free coin
     #: The encoded certificates of all blocks that each honest agent holds at the end.
     certificates: Mapping[int, frozenset[builtins.bytes]]
-    follows_all: bool  #: the agents keep the blocks of all teams
     is_at_rest: bool  #: all requests have verdicts, and all blocks and receipts have spread
     seconds: float  #: until then, or else until the run was stopped
     bytes: int  #: sent by all agents, with headers
@@ -55,7 +54,7 @@ class PaymentResult:
     @functools.cached_property
     def digests(self) -> dict[int, builtins.bytes]:
         """The digest of each honest agent's own merge. It is empty unless they follow all teams."""
-        if not self.follows_all and len(self.roster.teams) > 1:
+        if self.settings.follow == "own" and len(self.roster.teams) > 1:
             return {}
         return {
             agent: merge_certificates(held, self.roster).digest

@@ -211,15 +211,15 @@ class LedgerWorld(SwarmWorld):
 
     def _build_result(self, first_cycle: int | None) -> PaymentResult:
         fusions = [computation.fused for computation in self.simulation.computations.values()]
+        follow = "all" if self.keepers[0].follows_all else "own"
         return PaymentResult(
             device=self.device.info.device,
             seed=self.seed,
-            settings=self.settings,
+            settings=self.settings.model_copy(update={"follow": follow}),
             roster=self.roster,
             requests=tuple(self.market.requests),
             skipped=self.market.skipped,
             certificates=self._read_blocks(),
-            follows_all=self.keepers[0].follows_all,
             is_at_rest=self._is_at_rest(),
             seconds=self.network.now,
             bytes=self.network.bytes,
