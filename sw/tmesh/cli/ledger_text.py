@@ -1,4 +1,4 @@
-"""The ledger's histories and receipts as lines of text, and their files."""
+"""The ledger's histories as lines of text, and the files of transfers."""
 
 import contextlib
 import json
@@ -9,15 +9,12 @@ from rich.console import Console
 from rich.progress import Progress as ProgressBars
 from rich.progress import TaskID
 
-from tmesh.cli.ledger_lines import KeyLabels, print_verdict, quote_name, shorten_id
-from tmesh.cli.node_text import read_swarm
-from tmesh.node.ledger.plain import describe_receipt, describe_transfer, parse_transfer
+from tmesh.cli.ledger_lines import KeyLabels, quote_name, shorten_id
+from tmesh.node.ledger.plain import describe_transfer, parse_transfer
 from tmesh.node.members import Swarm
-from tmesh.payments import Receipt, SignedTransfer, Transfer
+from tmesh.payments import SignedTransfer, Transfer
 from tmesh.payments.history import MergedHistory, Progress
-from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
-from tmesh.support.errors import InvalidCertificate, InvalidInput
-from tmesh.support.files import read_at_most
+from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import read_json, within
 
 #: The transfers of each class that the text of a merge lists.
@@ -27,11 +24,6 @@ _SHOWN_TRANSFERS = 10
 def label_members(swarm: Swarm) -> KeyLabels:
     """Return the labels by which the members of a swarm go."""
     return KeyLabels(member.key for member in swarm.members)
-
-
-def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
-    """Print the commit that a receipt shows."""
-    print_verdict(describe_receipt(receipt), labels, as_json)
 
 
 def summarise_history(history: MergedHistory, labels: KeyLabels) -> Iterator[str]:
@@ -84,34 +76,6 @@ def show_progress() -> Iterator[Progress]:
         yield update
 
 
-def holds_receipt(path: Path) -> bool:
-    """Tell whether a file starts like a receipt. A pipe is not read, since it cannot be rewound."""
-    try:
-        if not path.is_file():
-            return False
-        with path.open("rb") as file:
-            return is_receipt(_undo_hex(file.read(64)))
-    except OSError:
-        return False
-
-
-def verify_receipt(path: Path, swarm_file: Path, as_json: bool) -> None:
-    """Check the receipt in a file, and print its transfer. Raises `InvalidInput` if it is false."""
-    data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
-    with within(path):
-        receipt = Receipt.decode(data)
-    swarm = read_swarm(swarm_file)
-    try:
-        receipt.verify(swarm)
-    except InvalidCertificate as error:
-        raise InvalidCertificate(
-            f"{error}: it is false, or {swarm_file} is old or of another swarm"
-        ) from None
-    print_receipt(receipt, label_members(swarm), as_json)
-    if not as_json:
-        print(f"{receipt.signers.bit_count()} members signed it")
-
-
 def read_transfer(path: Path) -> Transfer | SignedTransfer:
     """Read a JSON file with the keys of the socket's call `submit`."""
     fields = json.loads(read_json(path))
@@ -119,11 +83,3 @@ def read_transfer(path: Path) -> Transfer | SignedTransfer:
         if not isinstance(fields, dict) or "body" not in fields:
             raise InvalidInput('it must be a JSON object with the key "body"')
         return parse_transfer(fields)
-
-
-def _undo_hex(data: bytes) -> bytes:
-    """Return the bytes of a file, which may be in the hexadecimal form of the socket."""
-    try:
-        return bytes.fromhex(data.decode())
-    except ValueError:
-        return data

@@ -41,7 +41,6 @@ def verify(
     ] = None,
 ) -> None:
     """Check a certificate or receipt with the swarm file alone, and print the outcome."""
-    from tmesh.cli.ledger_text import holds_receipt, verify_receipt
     from tmesh.cli.node_text import (
         explain_no_commit,
         may_be_old,
@@ -50,6 +49,7 @@ def verify(
         read_certificate,
         read_swarm,
     )
+    from tmesh.cli.receipt_text import holds_receipt, verify_receipt
     from tmesh.cli.ticks import verify_ticks
     from tmesh.node.own_frame import warn_of_renumbering
     from tmesh.node.streams.recording import holds_ticks

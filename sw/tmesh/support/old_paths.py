@@ -194,6 +194,7 @@ tmesh.adversaries → tmesh.legacy.first_release.adversaries: Adversary Crash Do
 tmesh.adversaries.lone → tmesh.legacy.rounds.host: build_rounds_adversary
 tmesh.campaigns.campaign → tmesh.simulation.campaigns.code: sources_digest
 tmesh.cli.findings: Finding=ToolFinding
+tmesh.cli.ledger_text → tmesh.cli.receipt_text: holds_receipt print_receipt verify_receipt
 tmesh.cli.report.fused_trails → tmesh.cli.fuse_plane: cover_hidden_heights
 tmesh.cli.report.run_stage_panels → tmesh.legacy.frames.panels: list_stage_panels
 tmesh.consensus.streams → tmesh.legacy.rehearsal: Rehearsal
