@@ -182,6 +182,8 @@ def _fetch_lost(path: str, name: str) -> Any:
         module = importlib.import_module(old)
         is_plain = _WATCHED.isdisjoint(_follow_moves(old)[:-1]) and "__path__" not in vars(module)
         return importlib.import_module(new) if is_plain else module
+    if path == "tmesh.cli" and _has_submodule(sys.modules[path], name):
+        return importlib.import_module(old)  # up to 0.12.0, that package loaded all its commands
     raise AttributeError(f"module {path!r} has no attribute {name!r}")
 
 

@@ -257,6 +257,7 @@ tmesh.formats.g2o_records → tmesh.formats.evidence.g2o_records: Records=G2oRec
 tmesh.formats.layouts → tmesh.formats.evidence.layouts: Form=Notation Layout=TableLayout
 tmesh.formats.trails.log → tmesh.poses.logs.entries: Sort
 tmesh.frames → tmesh.core.isa.tables: tables=of_frames
+tmesh.fusion.blocks.kind → tmesh.fusion.blocks.report: INVALID
 tmesh.fusion.calibration.estimate → tmesh.poses.calibration.graph: MIN_PAIRS
 tmesh.fusion.choice → tmesh.fusion.encoding: MAX_LABEL_BYTES
 tmesh.fusion.density.cocycle → tmesh.legacy.frames.protocol: match_ends
