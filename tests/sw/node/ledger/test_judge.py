@@ -1,7 +1,10 @@
 """The callback `judge` gives a node's beliefs, and cannot stall its ledger."""
 
 import asyncio
+import contextlib
 import threading
+from functools import partial
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -9,7 +12,7 @@ import pytest
 from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
 from tests.sw.node.ledger.test_calls import expect_refusal
 from tests.sw.node.swarms import simulated
-from tests.waiting import run_patiently
+from tests.waiting import PATIENCE, run_patiently
 from tmesh.node.ledger.judge import JudgeRunner
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Cause, Output, SignedTransfer, Transfer
@@ -145,3 +148,147 @@ async def test_a_judge_whose_sensor_was_cancelled_has_no_opinion():
 
     runner = JudgeRunner(judge, 0.1)
     assert [await runner.collect_beliefs(list_transfers("a")) for _ in range(2)] == [[0.5]] * 2
+
+
+class Unprintable(BaseException):
+    def __repr__(self):
+        raise SystemExit
+
+
+class Explosive:
+    """An answer that raises when anybody looks at it."""
+
+    def __getattribute__(self, name):
+        raise KeyboardInterrupt
+
+
+def fail_on_bad(error, transfer, spent):
+    if transfer.memo == "bad":
+        raise error
+    return 0.75
+
+
+async def fail_later(error, transfer, spent):
+    await asyncio.sleep(0)
+    return fail_on_bad(error, transfer, spent)
+
+
+class FailingObject:
+    def __init__(self, error):
+        self.error = error
+
+    async def __call__(self, transfer, spent):
+        return await fail_later(self.error, transfer, spent)
+
+
+def ask_about_blocks(runner, count, *memos):
+    async def ask():
+        return [await runner.collect_beliefs(list_transfers(*memos)) for _ in range(count)]
+
+    return run_patiently(ask())
+
+
+@pytest.mark.parametrize(
+    "make_judge",
+    [
+        lambda error: partial(fail_on_bad, error),
+        lambda error: partial(fail_later, error),
+        FailingObject,
+    ],
+    ids=["function", "coroutine function", "object"],
+)
+@pytest.mark.parametrize(
+    "error",
+    [
+        SystemExit,
+        KeyboardInterrupt,
+        GeneratorExit,
+        StopIteration,
+        asyncio.CancelledError,
+        TimeoutError,
+        Unprintable,
+    ],
+)
+def test_a_judge_is_asked_again_whatever_it_raises(make_judge, error, caplog):
+    runner = JudgeRunner(make_judge(error), PATIENCE)
+    assert ask_about_blocks(runner, 6, "bad", "good") == [[0.5, 0.75]] * 6
+    assert [record.name for record in caplog.records] == ["tmesh.node"] * 6
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_an_answer_that_raises_is_no_opinion(is_async):
+    async def answer_later(transfer, spent):
+        return Explosive()
+
+    runner = JudgeRunner(answer_later if is_async else lambda *_: Explosive(), PATIENCE)
+    assert ask_about_blocks(runner, 6, "a") == [[0.5]] * 6
+
+
+def test_a_judge_that_cancels_its_own_task_costs_only_that_belief():
+    async def judge(transfer, spent):
+        if transfer.memo == "bad":
+            asyncio.current_task().cancel()
+        await asyncio.sleep(0)
+        return 0.75
+
+    assert ask_about_blocks(JudgeRunner(judge, PATIENCE), 6, "bad", "good") == [[0.5, 0.75]] * 6
+
+
+def test_a_thread_that_cannot_start_takes_no_place():
+    runner = JudgeRunner(lambda *_: 0.75, PATIENCE)
+    with mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("no new thread")):
+        assert ask_about_blocks(runner, 6, "a") == [[0.5]] * 6
+    assert ask_about_blocks(runner, 1, "a") == [[0.75]]
+
+
+@simulated
+async def test_a_judge_that_swallows_its_cancellation_is_asked_until_four_calls_hang():
+    release = asyncio.Event()
+    asked = []
+
+    async def judge(transfer, spent):
+        asked.append(transfer)
+        while not release.is_set():
+            with contextlib.suppress(asyncio.CancelledError):
+                await release.wait()
+        return 0.75
+
+    runner, loop = JudgeRunner(judge, 1), asyncio.get_running_loop()
+    began = loop.time()
+    beliefs = [await runner.collect_beliefs(list_transfers("a")) for _ in range(6)]
+    release.set()
+    assert beliefs == [[0.5]] * 6
+    assert len(asked) == 4
+    assert loop.time() - began == pytest.approx(4, abs=0.01)
+    await asyncio.sleep(1)
+    assert await runner.collect_beliefs(list_transfers("a")) == [0.75]
+
+
+@simulated
+async def test_late_coroutines_are_cancelled_and_do_not_hang():
+    asked = []
+
+    async def judge(transfer, spent):
+        asked.append(transfer)
+        await asyncio.Event().wait()
+
+    runner = JudgeRunner(judge, 1)
+    for _ in range(6):
+        await runner.collect_beliefs(list_transfers("a"))
+    assert len(asked) == 6
+
+
+def test_the_blocks_of_many_teams_at_once_do_not_count_as_hanging():
+    all_asked = threading.Barrier(6, timeout=PATIENCE)
+
+    def judge(transfer, spent):
+        all_asked.wait()
+        return 0.75
+
+    async def ask_at_once():
+        runner = JudgeRunner(judge, PATIENCE)
+        return await asyncio.gather(
+            *(runner.collect_beliefs(list_transfers("a")) for _ in range(6))
+        )
+
+    assert run_patiently(ask_at_once()) == [[0.75]] * 6
