@@ -77,13 +77,19 @@ def stream_replies(
 
 
 def _connect(folder: Path, timeout: float | None, restart_deadline: float) -> socket.socket:
+    began = time.monotonic()
     while True:
-        connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         try:
-            with open_socket_address(folder) as address:
+            with contextlib.ExitStack() as stack, open_socket_address(folder) as address:
+                connection = stack.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM))
+                connection.settimeout(timeout)
                 connection.connect(address)
+                stack.pop_all()
+                return connection
+        except BlockingIOError:  # the backlog is full, and only a socket without a timeout waits
+            if timeout is not None and time.monotonic() - began >= timeout:
+                raise LinkError(f"{folder}: too many calls are waiting for the node") from None
         except OSError as error:
-            connection.close()
             if not isinstance(error, FileNotFoundError | ConnectionRefusedError):
                 raise LinkError(f"{folder}: {error.strerror or error}") from None
             if time.monotonic() > restart_deadline:
@@ -91,7 +97,4 @@ def _connect(folder: Path, timeout: float | None, restart_deadline: float) -> so
                 if folder.is_dir() and not any(folder.glob("*.key")):
                     advice = "it is not a node's folder; in a testnet, add /0"
                 raise LinkError(f"{folder}: no node runs here: {advice}") from None
-            time.sleep(RETRY_SECONDS)
-        else:
-            connection.settimeout(timeout)
-            return connection
+        time.sleep(RETRY_SECONDS)

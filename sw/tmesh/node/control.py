@@ -9,6 +9,9 @@ import contextlib
 import dataclasses
 import importlib
 import json
+import logging
+import os
+import resource
 import select
 import socket
 from collections.abc import AsyncGenerator
@@ -37,6 +40,8 @@ from tmesh.node.streams.server import serve_stream
 from tmesh.node.warm_up import GEOMETRIC_KINDS
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
+log = logging.getLogger("tmesh.node")
+
 #: The most bytes of a line.
 LARGEST = 1 << 20
 
@@ -46,56 +51,111 @@ HANG_UP_POLL = 1.0
 #: Seconds in which callers get their last replies when the node ends.
 GRACE = 0.2
 
-#: The turns of the event loop that asyncio needs to hand over a new connection. A server that
-#: closes meanwhile leaves the connection open, and its caller waits for ever.
-_ACCEPTING_TURNS = 8
+#: Calls take descriptors only from this lowest share of the limit of open files. The others are
+#: left to the node's own files.
+_CALLS_SHARE = 0.75
+
+#: This many calls are served even if the program's other files have used up that share.
+_MIN_CALLS = 8
+
+#: Seconds between two tries to accept a caller while descriptors are short.
+_ACCEPT_POLL = 0.02
 
 
 class Control:
-    """The server of a node's control socket, as an asynchronous context manager."""
+    """The server of a node's control socket, as an asynchronous context manager.
+
+    While descriptors are short, further callers wait in the kernel's backlog.
+    """
 
     def __init__(self, node: Node, folder: Path) -> None:
         self._node, self._path = node, folder / CONTROL
         self._replying: set[asyncio.Task[None]] = set()
+        self._retry: asyncio.TimerHandle | None = None
 
     async def __aenter__(self) -> Self:
         self._path.unlink(missing_ok=True)  # of a node that was killed
         try:
-            with open_socket_address(self._path.parent) as address:
-                self._server = await asyncio.start_unix_server(
-                    self._accept, address, limit=LARGEST, backlog=socket.SOMAXCONN
-                )
+            with contextlib.ExitStack() as stack, open_socket_address(self._path.parent) as address:
+                self._listener = stack.enter_context(socket.socket(socket.AF_UNIX))
+                self._listener.setblocking(False)
+                self._listener.bind(address)
+                self._path.chmod(0o600)
+                self._listener.listen(socket.SOMAXCONN)
+                stack.pop_all()
         except OSError as error:
             raise FileError.of(error, self._path) from None
-        self._path.chmod(0o600)
+        self._watch_listener()
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        self._path.unlink(missing_ok=True)
-        try:
-            for _ in range(_ACCEPTING_TURNS):
-                await asyncio.sleep(0)
-        finally:
-            self._server.close()
-        if self._replying:
-            _, waiting = await asyncio.wait(self._replying, timeout=GRACE)
-            for task in waiting:
-                task.cancel()
-            await asyncio.gather(*waiting, return_exceptions=True)
+        asyncio.get_running_loop().remove_reader(self._listener)
+        if self._retry is not None:
+            self._retry.cancel()
+        with self._listener:
+            self._path.unlink(missing_ok=True)
+            self._accept_backlog()
+            while self._replying:
+                _, waiting = await asyncio.wait(self._replying, timeout=GRACE)
+                for task in waiting:
+                    task.cancel()
+                await asyncio.gather(*waiting, return_exceptions=True)
+                if self._node.succeeded:  # each caller must learn that the node restarts
+                    self._accept_backlog()
 
-    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.create_task(self._serve(reader, writer))
+    def _watch_listener(self) -> None:
+        asyncio.get_running_loop().add_reader(self._listener, self._accept_or_pause)
+
+    def _accept_or_pause(self) -> None:
+        if self._accept_backlog():
+            return
+        if self._retry is None:
+            log.warning("control: calls wait for their turn, since open files are at their limit")
+        loop = asyncio.get_running_loop()
+        loop.remove_reader(self._listener)
+        self._retry = loop.call_later(_ACCEPT_POLL, self._watch_listener)
+
+    def _accept_backlog(self) -> bool:
+        """Serve the waiting callers while descriptors last. Return False if these ran short."""
+        try:
+            while len(self._replying) < _MIN_CALLS or self._has_spare_descriptor():
+                self._start_serving(self._listener.accept()[0])
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
+
+    def _has_spare_descriptor(self) -> bool:
+        lowest_free = os.dup(self._listener.fileno())
+        os.close(lowest_free)
+        limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+        return lowest_free < _CALLS_SHARE * limit
+
+    def _start_serving(self, connection: socket.socket) -> None:
+        task = asyncio.create_task(self._serve_connection(connection))
         self._replying.add(task)
         task.add_done_callback(self._replying.remove)
+        task.add_done_callback(lambda _: connection.close())  # it may be cancelled before it starts
+
+    async def _serve_connection(self, connection: socket.socket) -> None:
+        reader, writer = await asyncio.open_unix_connection(sock=connection, limit=LARGEST)
+        try:
+            await self._serve(reader, writer)
+            with contextlib.suppress(ConnectionError):
+                await writer.wait_closed()
+        finally:
+            if writer.transport.get_write_buffer_size():
+                writer.transport.abort()
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Answer one command, unless the caller hangs up first."""
         with contextlib.ExitStack() as stack:
             stack.callback(writer.close)
+            warnings: list[str] = []
             try:
-                command = parse_line(await reader.readline())
+                request = await reader.readline()
+                command = parse_line(request)
                 check_arguments(command)
-                warnings = warn_of_unused(command)
+                warnings = warn_of_unused(command, request)
                 await _import_rotations(command)
                 await self._number_neighbours(command)
                 if fields := command.get("track"):
@@ -115,7 +175,7 @@ class Control:
                 failure |= describe_failure(error)
                 if isinstance(error, LinkError) or isinstance(error.__cause__, LinkError):
                     failure["restarts"] = self._node.succeeded
-                writer.write(json.dumps(failure).encode() + b"\n")
+                writer.write(json.dumps(add_warnings(failure, warnings)).encode() + b"\n")
             except ConnectionError:
                 pass  # the caller did not wait for the end
 

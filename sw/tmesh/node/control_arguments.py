@@ -2,6 +2,8 @@
 
 import difflib
 import json
+from collections import Counter
+from collections.abc import Callable
 from typing import Any
 
 from tmesh.node.storage.beliefs import parse_numbers
@@ -30,8 +32,15 @@ ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "glue": ((), ("number", "resource", "tolerance_degrees", "resilience")),
 }
 
-#: This command checks its own arguments. Beside another one, its key is a client's extra data.
+#: This command checks its own arguments. Beside another one, its key is a client's extra data,
+#: unless it holds a call.
 _LEDGER = "ledger"
+
+_LEDGER_CALLS = {"issue", "pay", "balance", "coins", "submit", "receipt", "watch", "history"}
+
+#: Beside `ledger`, these keys are misplaced. Beside another command, they are extra data.
+_LEDGER_KEYS = _LEDGER_CALLS | {"amount", "asset", "to", "issuer", "memo", "team", "id", "timeout"}
+_LEDGER_KEYS |= {"owner", "body", "proofs", "after", "limit", "cursor"}
 
 #: The options of evidence that only some kinds have.
 _KINDS_BY_OPTION = {
@@ -44,10 +53,12 @@ _ALL_ARGUMENTS = {key for keys in ARGUMENTS.values() for key in keys[0] + keys[1
 _ALL_ARGUMENTS |= {"release", "num", "slot"}
 
 
-def parse_line(line: bytes) -> Any:
-    """Parse a line of JSON, or raise `InvalidInput`."""
+def parse_line(
+    line: bytes, read_pairs: Callable[[list[tuple[str, Any]]], Any] | None = None
+) -> Any:
+    """Parse a line of JSON, or raise `InvalidInput`. `read_pairs` replaces `dict` for objects."""
     try:
-        return json.loads(line)
+        return json.loads(line, object_pairs_hook=read_pairs)
     except (ValueError, RecursionError) as error:
         raise InvalidInput(f"control: the line is not JSON: {error}") from None
 
@@ -106,27 +117,52 @@ def _has_single_number(fields: dict[str, Any]) -> bool:
     return is_only_limit and fields.get("kind") == "transaction"
 
 
-def warn_of_unused(command: dict[str, Any]) -> list[str]:
-    """Return a warning for each argument or further command in a checked line that is ignored."""
+def warn_of_unused(command: dict[str, Any], line: bytes = b"{}") -> list[str]:
+    """Return a warning for each ignored argument or further command of a checked `command`.
+
+    Only its `line` shows the keys that were given twice.
+    """
     name = _choose_command(command)
     warnings = [
         f"`{other}` did not run, since a line carries one command"
         for other in command
-        if other in ARGUMENTS and other != name
+        if other != name and _is_command(other, command[other])
     ]
     warnings += [
         f"`{key}` has no effect outside the braces of `{name}`"
         for key in command
-        if key in _ALL_ARGUMENTS
+        if key in _ALL_ARGUMENTS or (name == _LEDGER and key.lower() in _LEDGER_KEYS)
     ]
     fields = command[name]
-    if name != _LEDGER and isinstance(fields, dict):
+    if name == _LEDGER:
+        warnings += [
+            f"`{key}` is given more than once, and only its last value counts"
+            for key in sorted(_find_repeated_keys(line) & {_LEDGER, *_LEDGER_KEYS})
+        ]
+    elif isinstance(fields, dict):
         warnings += [
             f"`{key}` has no effect on this `{name}`"
             for key, value in fields.items()
             if key in _ALL_ARGUMENTS and value is not None and not _is_used(name, key, fields)
         ]
     return warnings
+
+
+def _is_command(key: str, value: object) -> bool:
+    if key == _LEDGER:
+        return isinstance(value, dict) and not _LEDGER_CALLS.isdisjoint(value)
+    return key in ARGUMENTS
+
+
+def _find_repeated_keys(line: bytes) -> set[str]:
+    repeated = set[str]()
+
+    def note_repeats(pairs: list[tuple[str, Any]]) -> None:
+        counts = Counter(key for key, _ in pairs)
+        repeated.update(key for key, count in counts.items() if count > 1)
+
+    parse_line(line, note_repeats)
+    return repeated
 
 
 def _is_used(name: str, key: str, fields: dict[str, Any]) -> bool:
