@@ -100,13 +100,36 @@ def vote_key(folder: Folder) -> None:
 
 
 @node.command()
-def start(folder: Folder) -> None:
+def start(
+    folder: Folder,
+    judge: Annotated[
+        str | None,
+        typer.Option(
+            metavar="MODULE:FUNCTION",
+            help="Ask this function for the node's belief in each transfer of the ledger. "
+            "The module may be a file, such as rules.py.",
+        ),
+    ] = None,
+    vouch: Annotated[
+        bool,
+        typer.Option(
+            "--vouch",
+            help="Also ask the judge before a block lists a transfer, which saves a block. "
+            "Its answers must not depend on their order.",
+        ),
+    ] = False,
+) -> None:
     """Run the node of a folder until Ctrl-C."""
     import asyncio
 
     from tmesh.node.service import serve
+    from tmesh.support.errors import InvalidInput
+    from tmesh.support.plugins import load_function
 
-    asyncio.run(serve(folder))
+    if vouch and judge is None:
+        raise InvalidInput("--vouch needs --judge; a node without a judge vouches by itself")
+    callback = None if judge is None else load_function("--judge", judge, ("transfer", "spent"))
+    asyncio.run(serve(folder, callback, vouch))
 
 
 @node.command()

@@ -5,12 +5,14 @@ import contextlib
 import gc
 import logging
 import os
+import resource
 import signal
 from collections.abc import Callable
 from pathlib import Path
 
 from tmesh.node.control import Control
 from tmesh.node.home import Home
+from tmesh.node.ledger.judge import JudgeCallback
 from tmesh.node.node import Node
 from tmesh.support.text import start_logging
 
@@ -22,6 +24,9 @@ LIFELINE = "TMESH_LIFELINE"
 
 _STDIN = 0
 
+#: Each call takes a descriptor. This limit has room for the 2,048 calls that the ledger queues.
+_WANTED_OPEN_FILES = 4096
+
 
 def list_stop_signals() -> list[signal.Signals]:
     """Return the signals on which a program should stop cleanly: SIGINT, SIGTERM and SIGHUP.
@@ -32,19 +37,20 @@ def list_stop_signals() -> list[signal.Signals]:
     return [signal.SIGINT, signal.SIGTERM, *hangup]
 
 
-async def serve(folder: Path) -> None:
+async def serve(folder: Path, judge: JudgeCallback | None = None, vouch: bool = False) -> None:
     """Run the node that is configured in `folder`, until a signal such as SIGTERM stops it.
 
-    If an error stops the node first, that error is raised.
+    `Node` explains `judge` and `vouch`. If an error stops the node first, that error is raised.
     """
     start_logging()
+    _raise_file_limit()
 
     async def run() -> None:
         home = Home(folder)
         _ = home.secret  # the clearest sign of a wrong folder
         await home.swarm.protocol.prepare()
         gc.freeze()  # modules and compiled code are never garbage, and scanning them is slow
-        await _run_node(folder)
+        await _run_node(folder, judge, vouch)
 
     running = asyncio.create_task(run())
 
@@ -62,13 +68,31 @@ async def serve(folder: Path) -> None:
         await running
 
 
-async def _run_node(folder: Path) -> None:
+async def _run_node(folder: Path, judge: JudgeCallback | None = None, vouch: bool = False) -> None:
     """Run the node, and start it again after each change of members."""
     while True:
-        async with Node(folder) as node, Control(node, folder):
+        async with Node(folder, judge=judge, vouch=vouch) as node, Control(node, folder):
+            if judge is not None:
+                _warn_of_idle_judge(node, vouch)
             await node.wait()
         if not node.succeeded:
             return
+
+
+def _warn_of_idle_judge(node: Node, vouch: bool) -> None:
+    """Warn of an option without effect. It is no error, since `amend` can give it one."""
+    ledger = node.status().get("ledger")
+    if ledger is None:
+        log.warning("the judge has no effect, since this swarm has no ledger")
+    elif vouch and ledger["version"] == 1:
+        log.warning("vouching has no effect, since this ledger has version 1")
+
+
+def _raise_file_limit() -> None:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if soft < _WANTED_OPEN_FILES:
+        with contextlib.suppress(OSError, ValueError):  # further calls then wait for their turn
+            resource.setrlimit(resource.RLIMIT_NOFILE, (min(_WANTED_OPEN_FILES, hard), hard))
 
 
 def _watch_lifeline(stop_node: Callable[[str], None]) -> None:

@@ -1,12 +1,13 @@
-"""Loading of the classes that a scenario names: built in, from a module, or from a user's file."""
+"""Loads the classes and functions that a user names: built in, from a module, or from a file."""
 
+import contextlib
 import functools
 import importlib
 import inspect
 import sys
 import threading
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -35,13 +36,7 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
         if name not in built_in:
             raise InvalidInput(f"{key}: {name!r} is none of {', '.join(sorted(built_in))}")
         return built_in[name]
-    module, _, attribute = name.rpartition(":")
-    try:
-        plugin = getattr(_load_module(module), attribute, None)
-    except (Exception, SystemExit) as error:  # of a user's own module
-        raise InvalidInput(f"{key}: {name}: {type(error).__name__}: {error}") from None
-    if plugin is None:
-        raise InvalidInput(f"{key}: {module} has no class {attribute}")
+    plugin = _load_attribute(key, name, "class")
     if not (isinstance(plugin, type) and issubclass(plugin, base)):
         raise InvalidInput(f"{key}: {name} is no {base.__name__}")
     if missing := getattr(plugin, "__abstractmethods__", None):
@@ -52,15 +47,32 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
     return plugin
 
 
+def load_function(key: str, name: str, parameters: Sequence[str]) -> Callable[..., Any]:
+    """Load `module:function` or `file.py:function`. A module may lie in the working directory.
+
+    Raises `InvalidInput` about the option `key`, unless the function takes these `parameters`.
+    """
+    module, _, attribute = name.rpartition(":")
+    if not (module and attribute):
+        raise InvalidInput(f"{key}: write module:function or file.py:function, not {name!r}")
+    function: Callable[..., Any] = _load_attribute(key, _find_in(Path(), name), "function")
+    if not callable(function):
+        raise InvalidInput(f"{key}: {name} is no function")
+    try:
+        with contextlib.suppress(ValueError):  # a compiled function may have no signature
+            inspect.signature(function).bind(*parameters)
+    except TypeError:
+        raise InvalidInput(f"{key}: {name} must take ({', '.join(parameters)})") from None
+    return function
+
+
 def beside(source: Path, name: str) -> str:
     """Resolve a plug-in's class name against the folder of the file `source`.
 
     If `name` is `module:Class` and that folder has `module.py`, returns `folder/module.py:Class`.
     Otherwise returns `name` unchanged.
     """
-    module, separator, attribute = name.rpartition(":")
-    path = source.parent / f"{module.removesuffix('.py')}.py"
-    return f"{path}:{attribute}" if separator and path.is_file() else name
+    return _find_in(source.parent, name)
 
 
 def list_sources(classes: Iterable[type]) -> list[Path]:
@@ -136,6 +148,24 @@ def _digest_sources(cls: type) -> dict[Path, str]:
     if module.startswith(_FILE_PREFIX):
         digests[path] = module.rpartition("_")[2]
     return digests
+
+
+def _find_in(folder: Path, name: str) -> str:
+    module, separator, attribute = name.rpartition(":")
+    path = folder / f"{module.removesuffix('.py')}.py"
+    return f"{path}:{attribute}" if separator and path.is_file() else name
+
+
+def _load_attribute(key: str, name: str, kind: str) -> Any:
+    """Load `module:attribute`. Errors name the setting `key`, and the `kind` that it needs."""
+    module, _, attribute = name.rpartition(":")
+    try:
+        plugin = getattr(_load_module(module), attribute, None)
+    except (Exception, SystemExit) as error:  # of a user's own module
+        raise InvalidInput(f"{key}: {name}: {type(error).__name__}: {error}") from None
+    if plugin is None:
+        raise InvalidInput(f"{key}: {module} has no {kind} {attribute}")
+    return plugin
 
 
 def _load_module(name: str) -> ModuleType:
