@@ -1,15 +1,30 @@
 """Checks the file of a receipt for `tmesh verify`, and prints its transfer."""
 
+import re
+import sys
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
+import typer
+
+from tmesh.cli.amounts import parse_amount
 from tmesh.cli.ledger_lines import KeyLabels, print_verdict
 from tmesh.cli.node_text import read_swarm
-from tmesh.node.ledger.plain import describe_receipt
+from tmesh.cli.options import print_warning
+from tmesh.node.ledger.plain import describe_receipt, describe_transfer
+from tmesh.node.members import Swarm
 from tmesh.payments import Receipt
 from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
-from tmesh.support.errors import InvalidCertificate
+from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import read_at_most
 from tmesh.support.settings import within
+from tmesh.support.text import escape_controls
+
+#: The exit status of a genuine receipt that misses a demand. A false one has status 2.
+_MISFIT = 1
+
+_HEX_KEY = re.compile("[0-9a-fA-F]{64}")
 
 
 def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
@@ -28,21 +43,71 @@ def holds_receipt(path: Path) -> bool:
         return False
 
 
-def verify_receipt(path: Path, swarm_file: Path, as_json: bool) -> None:
-    """Check the receipt in a file, and print its transfer. Raises `InvalidInput` if it is false."""
+def verify_receipt(
+    path: Path, swarm_file: Path, as_json: bool, options: Mapping[str, str] | None = None
+) -> None:
+    """Check the receipt in a file, and print its transfer. Raises `InvalidInput` if it is false.
+
+    `options` has the demands as they were typed, by the arguments of `Receipt.pays`.
+    """
     data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
     with within(path):
         receipt = Receipt.decode(data)
     swarm = read_swarm(swarm_file)
+    demands = {name: _parse_demand(name, text, swarm) for name, text in (options or {}).items()}
     try:
         receipt.verify(swarm)
     except InvalidCertificate as error:
         raise InvalidCertificate(
             f"{error}: it is false, or {swarm_file} is old or of another swarm"
         ) from None
-    print_receipt(receipt, KeyLabels(member.key for member in swarm.members), as_json)
+    labels = KeyLabels(member.key for member in swarm.members)
+    if misfits := _list_misfits(receipt, demands):
+        missed = " and ".join(f"--{name}" for name in misfits)
+        facts = labels.format_transfer(describe_transfer(receipt.transfer))
+        line = f"tmesh: {path}: it is genuine, but does not fit {missed}: it has {facts}"
+        print(escape_controls(line), file=sys.stderr)
+        raise typer.Exit(_MISFIT)
+    _warn_of_weak_demands(demands)
+    print_receipt(receipt, labels, as_json)
     if not as_json:
         print(f"{receipt.signers.bit_count()} members signed it")
+
+
+def _parse_demand(name: str, text: str, swarm: Swarm) -> object:
+    if name == "amount":
+        return parse_amount(text)
+    return _find_key(name, text, swarm) if name in ("to", "issuer") else text
+
+
+def _find_key(option: str, text: str, swarm: Swarm) -> bytes:
+    if _HEX_KEY.fullmatch(text):
+        return bytes.fromhex(text)
+    for agent, member in enumerate(swarm.members):
+        if text in (str(agent), member.address):
+            return bytes.fromhex(member.key)
+    raise InvalidInput(
+        f"--{option}: no member is called {text[:80]!r}; write an agent number or a HOST:PORT of "
+        "the swarm file, or a public key's 64 digits"
+    )
+
+
+def _list_misfits(receipt: Receipt, demands: Mapping[str, Any]) -> list[str]:
+    """Name each demand that a receipt misses, together with the earlier ones that it meets."""
+    met: dict[str, Any] = {}
+    for name, demand in demands.items():
+        if receipt.pays(**met, **{name: demand}):
+            met[name] = demand
+    return [name for name in demands if name not in met]
+
+
+def _warn_of_weak_demands(demands: Mapping[str, object]) -> None:
+    if not demands.keys() & {"amount", "asset"}:
+        return
+    if "to" not in demands:
+        print_warning("without --to, anybody's output counts, even the payer's change")
+    if "issuer" not in demands:
+        print_warning("without --issuer, a stranger's asset of the same name counts")
 
 
 def _undo_hex(data: bytes) -> bytes:

@@ -9,6 +9,8 @@ import typer
 from tmesh.cli.options import AsJson
 from tmesh.support import older
 
+_KEY_NAMES = "an agent number, a HOST:PORT, or a public key's 64 digits"
+
 
 def verify(
     certificate: Annotated[
@@ -39,8 +41,22 @@ def verify(
             metavar="NAME", help="Fail unless it is the backed commit of the transaction NAME."
         ),
     ] = None,
+    to: Annotated[
+        str | None, typer.Option(help=f"Fail unless the receipt pays this owner: {_KEY_NAMES}.")
+    ] = None,
+    amount: Annotated[
+        str | None, typer.Option(help="Fail unless that owner gets exactly this amount.")
+    ] = None,
+    asset: Annotated[str | None, typer.Option(help="Fail unless the asset has this name.")] = None,
+    issuer: Annotated[
+        str | None, typer.Option(help="Fail unless the asset has this issuer, named as in --to.")
+    ] = None,
+    memo: Annotated[str | None, typer.Option(help="Fail unless the receipt has this memo.")] = None,
 ) -> None:
-    """Check a certificate or receipt with the swarm file alone, and print the outcome."""
+    """Check a certificate or receipt with the swarm file alone, and print the outcome.
+
+    The exit status is 2 for a false receipt, and 1 for a genuine one that misses a demand.
+    """
     from tmesh.cli.node_text import (
         explain_no_commit,
         may_be_old,
@@ -56,14 +72,18 @@ def verify(
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
+    options = {"to": to, "asset": asset, "issuer": issuer, "amount": amount, "memo": memo}
+    demands = {name: text for name, text in options.items() if text is not None}
+    if demands and (commits or keys is not None):
+        raise InvalidInput(f"--{min(demands)} is for a receipt, unlike --commits and --keys")
     if commits and keys is not None:
         raise InvalidInput("--commits: it needs the swarm file, and not --keys")
     if commits and (holds_receipt(certificate) or holds_ticks(certificate)):
         raise InvalidCertificate(
             f"{certificate}: it is a receipt or a recording, not a transaction"
         )
-    if keys is None and holds_receipt(certificate):
-        verify_receipt(certificate, swarm, as_json)
+    if demands or (keys is None and holds_receipt(certificate)):
+        verify_receipt(certificate, swarm, as_json, demands)
         return
     if keys is None and holds_ticks(certificate):
         verify_ticks(certificate, swarm, as_json, backed)

@@ -2,6 +2,8 @@
 
 import dataclasses
 import functools
+import unicodedata
+from collections import Counter
 from collections.abc import Sequence
 from typing import Protocol, Self
 
@@ -13,7 +15,7 @@ from tmesh.consensus.sections.items import Form, Topic
 from tmesh.consensus.wire.bitmasks import packed, unpacked
 from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
-from tmesh.consensus.wire.keys import SIGNATURE_BYTES
+from tmesh.consensus.wire.keys import KEY_BYTES, SIGNATURE_BYTES
 from tmesh.fusion import Value
 from tmesh.fusion.blocks.agenda import Agenda, follow_path, hash_bytes, hash_leaf
 from tmesh.fusion.blocks.header import BlockHeader
@@ -21,6 +23,7 @@ from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
 from tmesh.payments.roster import SwarmRoster, name_slot
 from tmesh.payments.transfers import Transfer
+from tmesh.support import checks
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
 #: First in a receipt: of the old form, and of the form that names its generation.
@@ -134,6 +137,42 @@ class Receipt:
         """
         self.find_generation(swarm)
 
+    def pays(
+        self,
+        *,
+        to: bytes | None = None,
+        amount: int | None = None,
+        asset: str | None = None,
+        issuer: bytes | None = None,
+        memo: str | None = None,
+    ) -> bool:
+        """Tell whether the transfer meets all the given demands. Only `verify` checks the votes.
+
+        `to` and `issuer` are public keys. `amount` must equal the sum of one owner's outputs of one
+        asset. Texts are compared in Unicode's NFC. Raises `InvalidInput` for a bad argument.
+
+        Always give `to`, since the payer's change is an output too. Always give `issuer`, since
+        anybody can issue an asset of any name.
+        """
+        demands = {
+            "to": None if to is None else octets("to", to, KEY_BYTES),
+            "issuer": None if issuer is None else octets("issuer", issuer, KEY_BYTES),
+            "asset": None if asset is None else _normalise_text("asset", asset),
+            "amount": None if amount is None else checks.integer("amount", amount, 1),
+        }
+        given = {(name, demand) for name, demand in demands.items() if demand is not None}
+        stated_memo = _normalise_text("memo", self.transfer.memo)
+        if memo is not None and _normalise_text("memo", memo) != stated_memo:
+            return False
+        totals = Counter[tuple[bytes, bytes, str]]()
+        for output in self.transfer.outputs:
+            name = _normalise_text("asset", output.asset)
+            totals[output.owner, output.issuer, name] += output.amount
+        return not given or any(
+            given <= {("to", owner), ("issuer", key), ("asset", name), ("amount", total)}
+            for (owner, key, name), total in totals.items()
+        )
+
     def find_generation(self, swarm: HasGeneses) -> int:
         """Do the checks of `verify`, and return the index of the genesis whose members voted."""
         roster = swarm if isinstance(swarm, SwarmRoster) else SwarmRoster(swarm.geneses)
@@ -191,6 +230,12 @@ class Receipt:
             proofs_hash=octets("the proofs' hash", proofs_hash, DIGEST_BYTES),
             generation=generation,
         )
+
+
+def _normalise_text(argument: str, text: object) -> str:
+    if not isinstance(text, str):
+        raise InvalidInput(f"{argument} must be text, not {type(text).__name__}")
+    return unicodedata.normalize("NFC", text)
 
 
 def is_receipt(data: bytes) -> bool:

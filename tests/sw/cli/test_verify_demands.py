@@ -1,0 +1,114 @@
+"""`tmesh verify` and `Receipt.pays` tell a false receipt from a genuine one that does not fit."""
+
+import dataclasses
+import shutil
+
+import pytest
+
+from tests.sw.node.ledger.books import make_swarm, running
+from tests.sw.node.swarms import simulated
+from tests.sw.payments.bench import ALICE, BOB, ISSUER, Bench, credit
+from tmesh import InvalidInput
+from tmesh.cli import main
+from tmesh.node.members import Swarm
+from tmesh.payments import Output
+
+COMPOSED = "caf\u00e9"
+DECOMPOSED = "cafe\u0301"
+
+
+@pytest.fixture(scope="module")
+def place(tmp_path_factory):
+    """Make a folder with the receipt of 30 credit from agent 0 to agent 1, and 70 of change."""
+    place = tmp_path_factory.mktemp("demands")
+
+    @simulated
+    async def pay():
+        folders = make_swarm(place, 3, ledger=2)
+        async with running(folders) as nodes:
+            await nodes[0].ledger.issue(100, "credit")
+            receipt = await nodes[0].ledger.pay(30, "credit", 1, memo=COMPOSED)
+        shutil.copy(folders[0] / "swarm.json", place)
+        (place / "paid").write_bytes(receipt.encoded)
+        (place / "false").write_bytes(dataclasses.replace(receipt, epoch=9).encoded)
+
+    pay()
+    return place
+
+
+@pytest.fixture
+def verify(place, monkeypatch, capsys):
+    monkeypatch.chdir(place)
+
+    def run(words, status):
+        assert main(["verify", *words.split()]) == status
+        output = capsys.readouterr()
+        if status:
+            assert output.out == ""
+            assert output.err.count("\n") == 1
+        return output
+
+    return run
+
+
+def test_a_receipt_meets_demands_by_number_address_or_key(verify):
+    payer, payee, _ = Swarm.load("swarm.json").members
+    for to, issuer in [(1, 0), (payee.address, payer.address), (payee.key.upper(), payer.key)]:
+        demands = f"--to {to} --issuer {issuer} --amount 30.0 --asset credit --memo {DECOMPOSED}"
+        output = verify(f"paid {demands}", 0)
+        assert output.out.startswith("commit ")
+        assert output.err == ""
+
+
+@pytest.mark.parametrize(
+    ("demands", "missed"),
+    [
+        ("--to 2 --asset credit", "--to"),
+        ("--to 1 --amount 70", "--amount"),
+        ("--amount 100 --json", "--amount"),
+        ("--to 1 --amount 30 --asset gold", "--asset"),
+        ("--to 1 --amount 30 --issuer 2 --memo=", "--issuer and --memo"),
+    ],
+)
+def test_a_genuine_receipt_that_does_not_fit_has_status_1(verify, demands, missed):
+    error = verify(f"paid {demands}", 1).err
+    assert f"it is genuine, but does not fit {missed}: " in error
+    assert "30 credit of agent 0 to agent 1" in error
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        ("false --to 1", "it is false"),
+        ("false --to 2", "it is false"),
+        ("paid --to 3", "--to: no member"),
+        ("paid --issuer=", "--issuer: no member"),
+        ("paid --amount 30.000", "thousands"),
+        ("paid --amount -30", "positive whole number"),
+        ("swarm.json --memo=", "no receipt"),
+        ("paid --to 1 --keys simulated:3:0", "--to is for a receipt"),
+        ("paid --to 1 --commits x", "--to is for a receipt"),
+    ],
+)
+def test_a_false_receipt_and_a_bad_demand_have_status_2(verify, words, reason):
+    assert reason in verify(words, 2).err
+
+
+def test_a_demand_that_a_stranger_could_meet_gets_a_warning(verify):
+    assert "without --issuer" in verify("paid --to 1 --amount 30", 0).err
+    assert "without --to" in verify("paid --issuer 0 --asset credit", 0).err
+
+
+def test_the_demands_hold_for_one_owner_and_one_asset_together():
+    outputs = [credit(10, BOB), credit(20, BOB), credit(5, ALICE)]
+    outputs += [Output(ALICE, "credit", 7, BOB), Output(ISSUER, DECOMPOSED, 2, ALICE)]
+    bench = Bench()
+    receipt = bench.judge(bench.sign([], outputs, [ISSUER, ALICE]))[0].receipt
+    assert receipt.pays(to=BOB, amount=30, asset="credit", issuer=ISSUER, memo="")
+    assert receipt.pays(to=ALICE, amount=2, asset=COMPOSED)
+    assert not any(receipt.pays(to=BOB, amount=amount) for amount in (5, 10, 35, 37))
+    assert not receipt.pays(to=BOB, amount=7, issuer=ISSUER)
+    assert not receipt.pays(to=BOB, asset=COMPOSED)
+    for bad in ({"to": 1}, {"issuer": b"short"}, {"amount": "30"}, {"amount": True}, {"memo": 7}):
+        with pytest.raises(InvalidInput, match=next(iter(bad))):
+            receipt.pays(**bad)
