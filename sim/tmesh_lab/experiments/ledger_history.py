@@ -35,7 +35,7 @@ def write_history(folders: Sequence[Path], blocks: int) -> None:
     owner = Signer.generate(0)
     coin = Output(owner.public, "credit", blocks + 1, owner.public)
     transfer = Transfer([], [coin])
-    with contextlib.closing(LedgerFile(homes[0].ledger, voters[0].public)) as file:
+    with contextlib.closing(LedgerFile(homes[0].ledger)) as file:  # any node may take it
         keeper = Keeper(roster, voters[0].public, file)
         state = keeper.replicas[""].state
         for number in range(1, blocks + 1):

@@ -1,22 +1,23 @@
-"""`tmesh ledger`: issue coins and pay through a running node, and merge histories."""
+"""`tmesh ledger`: its list of commands, and those that move coins through a running node."""
 
-import contextlib
-import sys
-from collections.abc import Iterator
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 
-from tmesh.cli.entry import Interrupted, is_output_lost
+from tmesh.cli.amounts import parse_amount
+from tmesh.cli.ledger_files import backup, merge, sweep
+from tmesh.cli.ledger_options import KEY_NAMES, expect_commit, report_commit, report_failure
+from tmesh.cli.ledger_options import NO_COMMIT as NO_COMMIT
+from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
+from tmesh.cli.ledger_queries import Owner as Owner
+from tmesh.cli.ledger_queries import balance, coins, history, lookup, receipt, watch
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, check_outputs
 from tmesh.cli.quick_command import QuickCommand
-from tmesh.support.text import escape_controls, format_json
+from tmesh.support.errors import InvalidInput
 
-_KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
-
-Amount = Annotated[int, typer.Argument(help="A positive whole number.")]
+Amount = Annotated[str, typer.Argument(help="A positive whole number.")]
 Asset = Annotated[str, typer.Argument(help="The asset's name, such as credit.")]
 Memo = Annotated[str, typer.Option(help="Public text of up to 255 bytes.")]
 Team = Annotated[
@@ -29,18 +30,7 @@ CallId = Annotated[
     str | None,
     typer.Option("--id", help="Any text. Repeated commands with one id take effect only once."),
 ]
-ReceiptFile = Annotated[Path | None, typer.Option(help="Write the receipt to this file.")]
 Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
-Owner = Annotated[
-    str | None,
-    typer.Option(
-        help=f"Another owner than the node: {_KEY_NAMES}. '' means nobody. "
-        "Only its coins in the node's teams count."
-    ),
-]
-
-#: The exit status of a transfer that has not committed, and of a history with a pruned one.
-NO_COMMIT = 1
 
 _DEFAULT_TIMEOUT = 60.0
 
@@ -53,7 +43,7 @@ def issue(
     amount: Amount,
     asset: Asset,
     to: Annotated[
-        str | None, typer.Option(help=f"The owner, if not the node: {_KEY_NAMES}.")
+        str | None, typer.Option(help=f"The owner, if not the node: {KEY_NAMES}.")
     ] = None,
     memo: Memo = "",
     team: Team = None,
@@ -64,15 +54,15 @@ def issue(
 ) -> None:
     """Create an amount of the node's own asset.
 
-    The exit status is 0 only if the transfer has committed.
+    The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
     check_outputs(receipt)
-    with _expect_commit(call_id := choose_id(call_id), as_json):
-        order = Order(amount, asset, memo, team)
+    with expect_commit(call_id := choose_id(call_id), as_json):
+        order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).issue(order, to, call_id, timeout)
-    _report_commit(result, folder, receipt, as_json)
+    report_commit(result, folder, receipt, as_json)
 
 
 @ledger.command(cls=QuickCommand)
@@ -80,10 +70,10 @@ def pay(
     folder: Folder,
     amount: Amount,
     asset: Asset,
-    to: Annotated[str, typer.Option(help=f"The payee: {_KEY_NAMES}.")],
+    to: Annotated[str, typer.Option(help=f"The payee: {KEY_NAMES}.")],
     issuer: Annotated[
         str | None,
-        typer.Option(help="The asset's issuer, if the node has two assets of this name."),
+        typer.Option(help="The asset's issuer. It is needed if the name alone is ambiguous."),
     ] = None,
     memo: Memo = "",
     team: Team = None,
@@ -94,39 +84,26 @@ def pay(
 ) -> None:
     """Pay from the node's coins.
 
-    The exit status is 0 only if the payment has committed.
+    The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
     check_outputs(receipt)
-    with _expect_commit(call_id := choose_id(call_id), as_json):
-        order = Order(amount, asset, memo, team)
+    with expect_commit(call_id := choose_id(call_id), as_json):
+        order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).pay(order, to, issuer, call_id, timeout)
-    _report_commit(result, folder, receipt, as_json)
-
-
-@ledger.command(cls=QuickCommand)
-def balance(folder: Folder, owner: Owner = None, as_json: AsJson = False) -> None:
-    """Print the node's total of each asset."""
-    from tmesh.cli.ledger_lines import KeyLabels
-    from tmesh.node.ledger.requests import LedgerRequests
-
-    holdings = LedgerRequests(folder).list_owned("balance", owner)
-    if as_json:
-        print(format_json(holdings))
-        return
-    labels = KeyLabels.of_folder(folder)
-    for holding in holdings:
-        print(labels.format_amount(holding) + labels.format_team(holding["team"]))
-    if not holdings:
-        print("no coins")
+    report_commit(result, folder, receipt, as_json)
 
 
 @ledger.command()
 def submit(
     folder: Folder,
     transfer: Annotated[
-        Path, typer.Argument(help='A JSON file with the hexadecimal "body" and "proofs".')
+        Path,
+        typer.Argument(
+            help='A JSON file with the hexadecimal "body" and "proofs", or with a list of such '
+            "transfers, as from `sweep`."
+        ),
     ],
     receipt: ReceiptFile = None,
     timeout: Timeout = _DEFAULT_TIMEOUT,
@@ -134,105 +111,43 @@ def submit(
 ) -> None:
     """Have a block judge a transfer that an application has built.
 
-    Without "proofs", the node signs it. The exit status is 0 only if it has committed.
+    Without "proofs", the node signs it. The exit status is 0 only if all have committed.
     """
-    from tmesh.cli.ledger_text import read_transfer
+    from tmesh.cli.ledger_text import read_transfers, submit_transfers
     from tmesh.node.client import Client
     from tmesh.node.ledger.plain import describe_receipt
 
     check_outputs(receipt)
-    built = read_transfer(transfer)
-    with _expect_commit(None, as_json):
-        result = describe_receipt(Client(folder).ledger.submit(built, timeout=timeout))
-    _report_commit(result, folder, receipt, as_json)
+    transfers = read_transfers(transfer)
+    if receipt is not None and len(transfers) != 1:
+        raise InvalidInput(f"--receipt: {transfer} has {len(transfers):,} transfers, and not one")
+    status = 0
+    with expect_commit(None, as_json):
+        for outcome in submit_transfers(Client(folder).ledger, transfers, timeout):
+            if isinstance(outcome, Exception):
+                status = max(status, report_failure(outcome, as_json))
+            else:
+                report_commit(describe_receipt(outcome), folder, receipt, as_json)
+    raise typer.Exit(status)
 
 
 @ledger.command()
-def watch(folder: Folder, as_json: AsJson = False) -> None:
-    """Print the verdict on each transfer, until Ctrl-C."""
-    from tmesh.cli.ledger_lines import KeyLabels, print_verdict
-    from tmesh.node.ledger.requests import LedgerRequests
-
-    labels = KeyLabels.of_folder(folder)
-    for result in LedgerRequests(folder).watch():
-        print_verdict(result, labels, as_json)
-        if is_output_lost():
-            return
-
-
-@ledger.command()
-def merge(
-    sources: Annotated[list[Path], typer.Argument(help="Nodes' folders, or their files *.ledger.")],
-    swarm: Annotated[
-        Path | None, typer.Option(help="The swarm file; default: the newest among the sources.")
-    ] = None,
-    picture: Annotated[
-        Path | None,
-        typer.Option(
-            help="Draw the hypergraph into this SVG, PNG or PDF file. A long history is summarised."
-        ),
-    ] = None,
-    ancestry: Annotated[
-        str | None,
-        typer.Option(metavar="ID", help="Draw only this transfer and its ancestors."),
-    ] = None,
+def deposit(
+    folder: Folder,
+    receipt: Annotated[Path, typer.Argument(help="The receipt of a payment to the node's key.")],
     as_json: AsJson = False,
 ) -> None:
-    """Check the histories of several nodes against each other, offline.
+    """Hand the node the receipt of a payment in a team that it does not follow."""
+    from tmesh.cli.receipt_text import read_receipt
+    from tmesh.node.client import Client
+    from tmesh.node.ledger.plain import describe_receipt
 
-    The exit status is 1 if any transfer is pruned. --json lists all ids.
-    """
-    from tmesh.cli.ledger_text import find_transfer, label_members, show_progress, summarise_history
-    from tmesh.cli.node_text import read_swarm
-    from tmesh.node.ledger import merging
-    from tmesh.support.errors import InvalidInput
-
-    if ancestry is not None and picture is None:
-        raise InvalidInput("--ancestry needs --picture")
-    if picture is not None:
-        from tmesh.cli.report.history_picture import check_picture, draw_history
-
-        check_picture(picture)
-    members = merging.find_newest_swarm(sources) if swarm is None else read_swarm(swarm)
-    with show_progress() as progress:
-        history = merging.merge(sources, members, progress=progress)
-    focus = None if ancestry is None else find_transfer(history, ancestry)
-    lines = summarise_history(history, label_members(members))
-    print(format_json(history.to_dict()) if as_json else "\n".join(lines))
-    if picture is not None:
-        draw_history(history, picture, focus=focus)
-    if history.pruned:
-        raise typer.Exit(NO_COMMIT)
+    paid = read_receipt(receipt)
+    Client(folder).ledger.deposit(paid)
+    report_commit(describe_receipt(paid), folder, None, as_json)
 
 
-@contextlib.contextmanager
-def _expect_commit(call_id: str | None, as_json: bool) -> Iterator[None]:
-    """Turn each end without a commit into one line and an exit status."""
-    from tmesh.node.ledger.failures import describe_failure
-    from tmesh.payments.refusals import MayStillCommit, Refused
-
-    try:
-        yield
-    except (Refused, MayStillCommit) as error:
-        print(escape_controls(f"tmesh: {error}"), file=sys.stderr)
-        if as_json:
-            print(format_json({"error": str(error), **describe_failure(error)}))
-        raise typer.Exit(NO_COMMIT) from None
-    except KeyboardInterrupt:
-        raise Interrupted(str(MayStillCommit("no verdict yet", call_id))) from None
-
-
-def _report_commit(commit: dict[str, Any], folder: Path, file: Path | None, as_json: bool) -> None:
-    from tmesh.cli.ledger_lines import KeyLabels, print_verdict
-    from tmesh.support.errors import FileError
-    from tmesh.support.files import replacing
-
-    print_verdict(commit, KeyLabels.of_folder(folder), as_json)
-    if file is None:
-        return
-    try:
-        with replacing(file) as new:
-            new.write_bytes(bytes.fromhex(commit["receipt"]))
-    except FileError as error:  # a failing status would make a script pay again
-        warning = f"warning: it has committed, but its receipt was not written: {error}"
-        print(escape_controls(warning), file=sys.stderr)
+for _query in (balance, coins, lookup, receipt):
+    ledger.command(cls=QuickCommand)(_query)
+for _command in (history, watch, backup, sweep, merge):
+    ledger.command()(_command)

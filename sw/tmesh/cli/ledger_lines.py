@@ -1,10 +1,12 @@
 """Formats the JSON of the ledger's replies as lines. It loads nothing heavy, to start quickly."""
 
+import functools
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
 
+from tmesh.node.layout import SWARM
 from tmesh.node.member_names import MemberNames
 from tmesh.support.text import escape_invisibles, format_json
 
@@ -26,8 +28,12 @@ class KeyLabels:
 
     @classmethod
     def of_folder(cls, folder: Path) -> Self:
-        """Use the swarm file of a node's folder."""
-        return cls(key.hex() for key in MemberNames(folder, verifies=False).keys)
+        """Use the present swarm file of a node's folder."""
+        try:
+            status = (folder / SWARM).stat()
+        except OSError:
+            return cls(_read_keys(folder, None))
+        return cls(_read_keys(folder, (status.st_ino, status.st_mtime_ns, status.st_size)))
 
     def name_key(self, key: str) -> str:
         """Name an owner or an issuer."""
@@ -58,6 +64,17 @@ class KeyLabels:
             line += f" ({result['cause']})"
         return line if transfer is None else f"{line}: {self.format_transfer(transfer)}"
 
+    def format_row(self, row: Mapping[str, Any]) -> str:
+        """Format a row of a history on one line. It starts with its cursor and its direction."""
+        word, other = ("from", row["payer"]) if row["direction"] == "in" else ("to", row["payee"])
+        party = "" if other is None else f" {word} {self.name_key(other)}"
+        short_id = shorten_id(bytes.fromhex(row["id"]))
+        commit = f"{short_id} at height {row['height']}{self.format_team(row['team'])}"
+        memo = f"; memo {format_json(row['memo'])}" if row["memo"] else ""
+        return (
+            f"{row['cursor']} {row['direction']} {self.format_amount(row)}{party}; {commit}{memo}"
+        )
+
     def _format_output(self, output: Mapping[str, Any]) -> str:
         owner = self.name_key(output["owner"])
         return f"{self.format_amount(output)} to {owner}{self.format_team(output['team'])}"
@@ -66,6 +83,17 @@ class KeyLabels:
 def print_verdict(result: Mapping[str, Any], labels: KeyLabels, as_json: bool) -> None:
     """Print a commit or another verdict on one line."""
     print(format_json(result) if as_json else labels.format_result(result), flush=True)
+
+
+def print_row(row: Mapping[str, Any], labels: KeyLabels, as_json: bool) -> None:
+    """Print a row of a history on one line."""
+    print(format_json(row) if as_json else labels.format_row(row), flush=True)
+
+
+@functools.lru_cache(maxsize=1)
+def _read_keys(folder: Path, edition: object) -> list[str]:
+    """Read the members' keys once for each `edition` of the swarm file, which `amend` replaces."""
+    return [key.hex() for key in MemberNames(folder, verifies=False).keys]
 
 
 def quote_name(name: str) -> str:

@@ -2,7 +2,8 @@
 
 import contextlib
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 
 from rich.console import Console
@@ -10,15 +11,20 @@ from rich.progress import Progress as ProgressBars
 from rich.progress import TaskID
 
 from tmesh.cli.ledger_lines import KeyLabels, quote_name, shorten_id
+from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.ledger.plain import describe_transfer, parse_transfer
 from tmesh.node.members import Swarm
-from tmesh.payments import SignedTransfer, Transfer
+from tmesh.payments import MayStillCommit, Receipt, Refused, SignedTransfer, Transfer
+from tmesh.payments.forwarding import MAX_FORWARDED
 from tmesh.payments.history import MergedHistory, Progress
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import read_json, within
 
 #: The transfers of each class that the text of a merge lists.
 _SHOWN_TRANSFERS = 10
+
+#: The most bytes of a file of transfers. That holds the sweep of about 400,000 coins.
+_MAX_FILE_BYTES = 1 << 28
 
 
 def label_members(swarm: Swarm) -> KeyLabels:
@@ -76,10 +82,27 @@ def show_progress() -> Iterator[Progress]:
         yield update
 
 
-def read_transfer(path: Path) -> Transfer | SignedTransfer:
-    """Read a JSON file with the keys of the socket's call `submit`."""
-    fields = json.loads(read_json(path))
+def read_transfers(path: Path) -> list[Transfer | SignedTransfer]:
+    """Read a JSON file with the keys of the socket's call `submit`, or with a list of such."""
+    content = json.loads(read_json(path, _MAX_FILE_BYTES))
+    rows = content if isinstance(content, list) else [content]
     with within(path):
-        if not isinstance(fields, dict) or "body" not in fields:
-            raise InvalidInput('it must be a JSON object with the key "body"')
-        return parse_transfer(fields)
+        if not all(isinstance(fields, dict) and "body" in fields for fields in rows):
+            raise InvalidInput('it must be a JSON object with the key "body", or a list of such')
+        return list(map(parse_transfer, rows))
+
+
+def submit_transfers(
+    ledger: LedgerClient, transfers: Sequence[Transfer | SignedTransfer], timeout: float
+) -> Iterator[Receipt | Refused | MayStillCommit]:
+    """Submit independent transfers side by side, and yield the outcome of each in order."""
+
+    def submit(transfer: Transfer | SignedTransfer) -> Receipt | Refused | MayStillCommit:
+        try:
+            return ledger.submit(transfer, timeout=timeout)
+        except (Refused, MayStillCommit) as failure:
+            return failure
+
+    # These threads are daemons, so Ctrl-C need not wait for them.
+    with ThreadPool(MAX_FORWARDED) as pool:
+        yield from pool.imap(submit, transfers)

@@ -43,6 +43,13 @@ def holds_receipt(path: Path) -> bool:
         return False
 
 
+def read_receipt(path: Path) -> Receipt:
+    """Read the receipt in a file, and check no vote. Raises `InvalidInput`."""
+    data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
+    with within(path):
+        return Receipt.decode(data)
+
+
 def verify_receipt(
     path: Path, swarm_file: Path, as_json: bool, options: Mapping[str, str] | None = None
 ) -> None:
@@ -50,9 +57,7 @@ def verify_receipt(
 
     `options` has the demands as they were typed, by the arguments of `Receipt.pays`.
     """
-    data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
-    with within(path):
-        receipt = Receipt.decode(data)
+    receipt = read_receipt(path)
     swarm = read_swarm(swarm_file)
     demands = {name: _parse_demand(name, text, swarm) for name, text in (options or {}).items()}
     try:

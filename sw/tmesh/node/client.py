@@ -57,7 +57,7 @@ class Client:
 
     @property
     def ledger(self) -> LedgerClient:
-        """The swarm's ledger: `issue`, `pay`, `balance`, `submit` and `watch`."""
+        """The swarm's ledger: `issue`, `pay`, `balance`, `history` and further calls."""
         return LedgerClient(self.folder, self._timeout)
 
     def status(self) -> dict[str, Any]:

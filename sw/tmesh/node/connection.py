@@ -51,9 +51,9 @@ def stream_replies(
     `timeout` is the most seconds to wait for each reply. If the node restarts for a change of
     members, the command is sent again. Without `may_repeat`, that raises `LinkError` instead.
     """
-    request = json.dumps(command).encode() + b"\n"
     restart_deadline = 0.0
     while True:
+        request = json.dumps(command).encode() + b"\n"  # the caller may have moved its cursor
         with (
             _connect(folder, timeout, restart_deadline) as connection,
             connection.makefile(encoding="utf-8") as lines,

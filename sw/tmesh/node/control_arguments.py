@@ -37,10 +37,11 @@ ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 _LEDGER = "ledger"
 
 _LEDGER_CALLS = {"issue", "pay", "balance", "coins", "submit", "receipt", "watch", "history"}
+_LEDGER_CALLS |= {"lookup", "deposit", "backup"}
 
 #: Beside `ledger`, these keys are misplaced. Beside another command, they are extra data.
 _LEDGER_KEYS = _LEDGER_CALLS | {"amount", "asset", "to", "issuer", "memo", "team", "id", "timeout"}
-_LEDGER_KEYS |= {"owner", "body", "proofs", "after", "limit", "cursor"}
+_LEDGER_KEYS |= {"owner", "body", "proofs", "after", "limit", "ready", "file"}
 
 #: The options of evidence that only some kinds have.
 _KINDS_BY_OPTION = {

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import weakref
 from collections.abc import AsyncGenerator, Hashable, Iterable, Iterator
 from typing import Generic, TypeVar
 
@@ -56,7 +57,8 @@ class Feed(Generic[EventT]):
 
         With None, the event reaches only the subscribers that gave no label.
         """
-        for subscription in self._subscriptions.get(key, ()):
+        # The garbage collector may end a subscription meanwhile.
+        for subscription in [*self._subscriptions.get(key, ())]:
             subscription.put(event)
 
     def count_subscribers(self, key: Hashable) -> int:
@@ -65,8 +67,8 @@ class Feed(Generic[EventT]):
 
     def publish_to_all(self, event: EventT | LinkError) -> None:
         """Hand an event to all subscribers, whichever events they subscribed to."""
-        for subscriptions in self._subscriptions.values():
-            for subscription in subscriptions:
+        for subscriptions in [*self._subscriptions.values()]:
+            for subscription in [*subscriptions]:
                 subscription.put(event)
 
     @contextlib.contextmanager
@@ -94,6 +96,20 @@ class Feed(Generic[EventT]):
                 yield event
             while True:
                 yield await subscription.get()
+
+    def stream_from_now(self) -> AsyncGenerator[EventT, None]:
+        """Return a `stream` that starts with this call, and not only at its first read."""
+        stack = contextlib.ExitStack()
+        subscription = stack.enter_context(self.subscribe())
+
+        async def read_events() -> AsyncGenerator[EventT, None]:
+            with stack:
+                while True:
+                    yield await subscription.get()
+
+        events = read_events()
+        weakref.finalize(events, stack.close)  # a generator that never starts runs no clean-up
+        return events
 
     def _end_all(self) -> None:
         self.publish_to_all(LinkError("the node has stopped"))

@@ -22,6 +22,7 @@ from tmesh.node.health import describe_quorum
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.ledger.freshness import Surroundings
 from tmesh.node.ledger.service import LedgerPorts, LedgerService
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
@@ -63,7 +64,8 @@ class MeshHost(Host):
         super().__init__(home, stack)
         if self.swarm.genesis.has_ledger:
             ports = LedgerPorts(self._run, self.act, self._send_ledger, self._release, self.stopped)
-            self.ledger = LedgerService(home, stack, ports)
+            surroundings = Surroundings(self._list_neighbours, self._find_reachable)
+            self.ledger = LedgerService(home, stack, ports, surroundings)
             stack.callback(self.stop, None)  # before the ledger's file closes
         keeper = None if self.ledger is None else self.ledger.keeper
         self._membership = Membership(home, self.archive, keeper)
@@ -150,7 +152,8 @@ class MeshHost(Host):
     def _advance_membership(self) -> None:
         """Take the next step of a change of members, and tell the neighbours at once."""
         membership = self._membership
-        membership.advance()
+        with contextlib.nullcontext() if self.ledger is None else self.ledger.guard_file():
+            membership.advance()
         progress = membership.take_fingerprints(), membership.heritage.wanted
         if progress != self._progress:
             self._progress = progress
@@ -324,6 +327,10 @@ class MeshHost(Host):
             if station in self.directory.agents and peer.heard is not None:
                 self._reach.note_heard(self.directory.agents[station], peer.heard)
         return self._reach.list_reachable(self._loop.time())
+
+    def _list_neighbours(self) -> dict[int, int]:
+        agents = self.directory.agents
+        return {station: agents[station] for station in self.messenger.answering & agents.keys()}
 
     def _count_reachable(self) -> int:
         return len(self._find_reachable())

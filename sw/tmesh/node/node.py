@@ -165,7 +165,7 @@ class Node:
 
     @property
     def ledger(self) -> Ledger:
-        """The swarm's ledger: `issue`, `pay`, `balance`, `submit` and `watch`.
+        """The swarm's ledger: `issue`, `pay`, `balance`, `history` and further calls.
 
         Ask for it again after the node has restarted. Raises `NotSupported` if the swarm has none.
         """
@@ -449,6 +449,8 @@ class Node:
 
     def _explain_wait(self, team: str) -> str:
         status = self._host.describe_health() | self._host.describe_agent()
+        if self._host.ledger is not None and not self._host.ledger.freshness.may_sign():
+            return explain_wait(status, team, otherwise="the node is catching up")
         return explain_wait(status, team, otherwise="a member is slow, or has only just failed")
 
     def _choose_host(self) -> type[Host]:

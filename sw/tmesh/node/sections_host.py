@@ -379,8 +379,7 @@ class SectionsHost(MeshHost):
 
     def _find_neighbours(self) -> int:
         """Return the bitmask of the agents that answer."""
-        agents = self.directory.agents
-        return bitmap(agents[station] for station in self.messenger.answering & agents.keys())
+        return bitmap(self._list_neighbours().values())
 
     def _meet_neighbours(self) -> None:
         neighbours = self._find_neighbours()

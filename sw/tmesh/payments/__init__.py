@@ -8,10 +8,12 @@ formats.
 3. `state`: how certified blocks change a team's outputs, which `store` keeps.
 4. `receipts`: how anybody checks a commit, with the members in the `roster`.
 5. `replica`: when a member reports, with the entries of its `queue`.
-6. `keeper`: one member's part in all ledgers. It copies blocks and receipts by `logs`, and reaches
-   other teams by `forwarding`, both along `routes`.
-7. `wallet`: how a member chooses its coins.
-8. `history`: the merge, which checks the teams' ledgers against each other. It reads the blocks
+6. `copies`: how blocks and receipts enter a member's store by `logs`, and how it repairs that.
+7. `keeper`: one member's part in all ledgers, with `notices` to its host. It reaches other teams by
+   `forwarding`, along `routes`.
+8. `wallet`: how a member chooses its coins, and `account`: its holdings and payments. `sweep` moves
+   the coins of a departed member.
+9. `history`: the merge, which checks the teams' ledgers against each other. It reads the blocks
    that `certified` has verified.
 
 `tmesh.fusion.blocks.versions` has the one table of all that differs between the rules' versions.
@@ -23,6 +25,7 @@ from tmesh.support.lazy import import_on_demand
 
 if TYPE_CHECKING:
     from tmesh.fusion.blocks.agenda import SignedTransfer
+    from tmesh.payments.account import HistoryRow
     from tmesh.payments.receipts import Receipt
     from tmesh.payments.refusals import Cause, MayStillCommit, Refused
     from tmesh.payments.state import TransferResult
@@ -33,6 +36,7 @@ else:
 __all__ = [
     "Cause",
     "Coin",
+    "HistoryRow",
     "MayStillCommit",
     "Output",
     "Receipt",

@@ -94,7 +94,7 @@ class Forwarder:
         self._follows_all = follows_all
         self._signs_entries = VERSIONS[roster.version].signs_forwarded
         #: The member's own entries, and their teams.
-        self._own: dict[SignedTransfer, str] = {}
+        self.own: dict[SignedTransfer, str] = {}
         self._period = 0
         self._starts: int | None = None
         self._senders = defaultdict[int, _Sender](_Sender)
@@ -110,27 +110,25 @@ class Forwarder:
 
     def add(self, entry: SignedTransfer, team: str) -> list[Broadcast]:
         """Start to send an entry to `team`. Raises `Refused` if the member cannot."""
-        if entry in self._own:
+        if entry in self.own:
             return []
         if self._signs_entries and self._signer is None:
             raise Refused(Cause.WRONG_TEAM, "this node has left its swarm; let a member submit it")
-        if len(self._own) >= MAX_FORWARDED:
+        if len(self.own) >= MAX_FORWARDED:
             raise Refused(Cause.QUEUE_FULL, f"{MAX_FORWARDED} transfers are on their way to teams")
-        self._own[entry] = team
+        self.own[entry] = team
         return [self._encode_entry(entry, team)]
 
     def discard(self, entry: SignedTransfer) -> None:
         """Stop sending an entry."""
-        self._own.pop(entry, None)
+        self.own.pop(entry, None)
 
     def start_period(self, wanted_teams: Iterable[str] = ()) -> list[Broadcast]:
         """Repeat the member's own entries, and subscribe to the blocks of `wanted_teams`."""
         self._period += 1
         self._unsigned = set()
-        messages = [self._encode_entry(entry, team) for entry, team in self._own.items()]
-        # The verdict on an entry comes with the blocks, in a team whose ledger the member applies.
-        awaited = (team for team in self._own.values() if team in self._former_teams)
-        teams = list(dict.fromkeys([*awaited, *wanted_teams])) if self._signer else []
+        messages = [self._encode_entry(entry, team) for entry, team in self.own.items()]
+        teams = list(dict.fromkeys(wanted_teams)) if self._signer else []
         # Further teams take turns, each for as long as a subscription lasts.
         first = self._period // SUBSCRIPTION_PERIODS * MAX_SUBSCRIPTIONS % max(len(teams), 1)
         for team in (teams[first:] + teams[:first])[:MAX_SUBSCRIPTIONS]:
@@ -251,7 +249,9 @@ class Forwarder:
         return GuestEntry(entry, team, None), relayed
 
     def _is_relay(self, origin: str, team: str) -> bool:
-        return self._follows_all or self.is_carrier(origin, team)
+        # No route starts at a member without a team, so all others pass on its messages.
+        is_teamless = origin == team and self._roster.has_teamless_member
+        return self._follows_all or is_teamless or self.is_carrier(origin, team)
 
     def _find_origin(self, own_teams: Iterable[str], team: str) -> str:
         """Return the sender's team that is nearest to `team`. Without any, it is `team` itself."""

@@ -1,6 +1,5 @@
 """One member's part in all ledgers of its swarm, as a state machine beside its `SectionAgent`."""
 
-import dataclasses
 from collections.abc import Iterator, Mapping, Sequence
 
 from tmesh.consensus.finality.slot import Slot
@@ -12,80 +11,37 @@ from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
 from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.reports import decode_report, is_block
+from tmesh.payments.copies import LedgerCopies
 from tmesh.payments.forwarding import FORWARDED, Forwarder
-from tmesh.payments.logs import LogSync, decode_message
-from tmesh.payments.receipts import Receipt
+from tmesh.payments.logs import decode_message
+from tmesh.payments.notices import BeliefsWanted as BeliefsWanted
+from tmesh.payments.notices import Notice, Rebuilding
+from tmesh.payments.notices import ReceiptArrived as ReceiptArrived
+from tmesh.payments.notices import SlotApplied as SlotApplied
+from tmesh.payments.notices import TeamCaptured as TeamCaptured
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.replica import Replica
 from tmesh.payments.roster import SwarmRoster, find_team
-from tmesh.payments.state import TransferResult
 from tmesh.payments.store import LedgerStore, LogId
-from tmesh.payments.transfers import name_outputs
-from tmesh.payments.validity import ValidTransfer
-from tmesh.support.errors import InvalidInput
-
-#: For each team, the certificates that the agent keeps for neighbours that are about to finish.
-_RECENT_SLOTS = 4
 
 #: One slot in this many awaits the silent members too, so that none is left out for good.
 ROLL_CALL_SLOTS = 64
 
 
-@dataclasses.dataclass(frozen=True)
-class BeliefsWanted:
-    """Effect that asks the host for a belief in each transfer. It must answer with `report`."""
-
-    slot: Slot
-    transfers: Sequence[ValidTransfer]
-
-
-@dataclasses.dataclass(frozen=True)
-class SlotApplied:
-    """Notice that a slot is on disk. The host may drop its journal records."""
-
-    slot: Slot
-    results: Sequence[TransferResult]
-
-
-@dataclasses.dataclass(frozen=True)
-class ReceiptArrived:
-    """Notice that a receipt from another team is on disk."""
-
-    receipt: Receipt
-
-
-@dataclasses.dataclass(frozen=True)
-class TeamCaptured:
-    """Notice that a team has more liars than it tolerates."""
-
-    team: str
-    reason: str
-
-
-Notice = BeliefsWanted | SlotApplied | ReceiptArrived | TeamCaptured
-
-
-class Keeper(Mandate):
+class Keeper(LedgerCopies, Mandate):
     """Keeps the ledgers of the member with the public key `key`. It has no clock or socket.
 
     The host passes it to the member's agent as `mandate`, and `recent` as `archive`. It calls
     `advance` after any input to the keeper, and after the agent's effects `Asked` and `Finalised`.
     The messages of the keeper go to the neighbours' keepers, and those of the agent to the agents.
+    If any call raises `DamagedState`, the host calls `start_rebuild`.
 
     With `follows_all`, the member keeps and passes on the blocks and receipts of all teams.
     Otherwise it keeps its own teams' blocks, and the receipts on whose routes it lies. None
     leaves that choice to the rules. Without its `signer`, it cannot send entries to other teams.
 
-    Attributes
-    ----------
-    teams
-        The prefixes of the member's teams.
-    replicas
-        The ledgers that it applies: those of its teams, and of the teams that it has left.
-    recent
-        The last certificates of those ledgers, by slot id.
-    vouches
-        Whether the member's reports may vouch. A host with a judge turns that off by default.
+    The attribute `vouches` tells whether the member's reports may vouch. A host with a judge turns
+    that off by default.
     """
 
     def __init__(
@@ -97,26 +53,13 @@ class Keeper(Mandate):
         follows_all: bool | None = None,
         signer: Signer | None = None,
     ) -> None:
+        super().__init__(roster, key, store, self._wants_log)
         self._rules = VERSIONS[roster.version]
-        self.roster = roster
-        self.key = key
-        self.store = store
-        self.teams = roster.list_teams(key)
-        self.replicas = {
-            team: Replica(roster, team, store.open_team(team))
-            for team in roster.list_teams(key, ever=True)
-        }
-        self.recent: dict[bytes, SlotCertificate] = {}
-        self.logs = LogSync(store, roster.prefixes, self._wants_log, self._take_item)
-        self.logs.voted.update(LogId(team, team) for team in self.teams)
         self.vouches = self._rules.max_vouched > 0
         if follows_all is None:
             follows_all = len(roster.teams) <= self._rules.max_followed_teams
         self.follows_all = follows_all
         self.forwarder = Forwarder(roster, key, signer, store, follows_all)
-        #: By team: the last slot for which the host was asked for beliefs.
-        self._reported: dict[str, Slot] = {}
-        self._notices: list[Notice] = []
 
     # The agent's mandate
 
@@ -150,27 +93,30 @@ class Keeper(Mandate):
     ) -> list[SectionEffect | Notice]:
         """For each ledger, apply one slot, or else ask for the beliefs of a report that is due.
 
-        Call it again after a `SlotApplied`. A member that has left its swarm has no `agent`.
-        `mandate` is that of the agent, if the host adds its own rules to those of the keeper.
+        Call it again after a `SlotApplied` or a `Rebuilding`. A member that has left its swarm has
+        no `agent`. `mandate` is that of the agent, if the host adds its own rules to the keeper's.
         """
-        effects: list[SectionEffect | Notice] = []
-        for team, replica in self.replicas.items():
+        if self.is_rebuilding:
+            self._take_spares()
+            self._notices.append(Rebuilding())
+        for team in list(self.replicas):
+            replica = self.replicas[team]
             slot = replica.state.slot
             if replica.halted is not None:
                 continue
             if certificate := self._find_next_certificate(replica, agent):
                 self._apply(replica, certificate)
                 if agent is not None:
-                    effects += agent.abandon(slot)
+                    self._notices += agent.abandon(slot)
                     agent.forget(slot)
             elif agent is not None and self._is_due(replica, agent, mandate or self):
-                self._reported[team] = slot
+                replica.reported_slot = slot
                 if self.vouches:
                     replica.choose_candidates(self._list_heard(agent, slot))
                 self._notices.append(BeliefsWanted(slot, replica.list_valid()))
         self.store.commit()
         notices, self._notices = self._notices, []
-        return effects + notices
+        return notices
 
     def report(
         self, agent: SectionAgent, slot: Slot, beliefs: Sequence[float]
@@ -189,27 +135,6 @@ class Keeper(Mandate):
         agents = len(self.roster.genesis.keys)
         for author, report in reports.items():
             yield decode_report(report, author, agents)[1].reading
-
-    def add_certificate(self, certificate: SlotCertificate) -> bool:
-        """Log a verified certificate, unless an earlier slot is missing. Tell whether it is new."""
-        team, number = find_team(certificate.slot), certificate.slot.number
-        assert team is not None
-        log = LogId(team, team)
-        key = number.to_bytes(4) + certificate.verdict.digest
-        certified = self.store.open_team(team).count_certified()
-        if number > certified or (number < certified and self.store.has_item(log, key)):
-            return False
-        if number < certified and not self.count_forks(team):
-            self._notices.append(
-                TeamCaptured(team, f"it has certified two values in slot {number}")
-            )
-        self.logs.append(log, key, certificate.encoded)
-        return True
-
-    def count_forks(self, team: str) -> int:
-        """Count the certificates of a team that the member holds beside another of their slot."""
-        length = self.store.lengths.get(LogId(team, team), 0)
-        return length - self.store.open_team(team).count_certified()
 
     # Entries
 
@@ -234,22 +159,16 @@ class Keeper(Mandate):
         else:
             self.forwarder.discard(entry)
 
-    def find_receipt(self, transfer_id: bytes) -> Receipt | None:
-        """Return a transfer's receipt, if the member knows that it has committed."""
-        for replica in self.replicas.values():
-            if receipt := replica.state.find_receipt(transfer_id):
-                return receipt
-        encoded = self.store.find_receipt(transfer_id)
-        return None if encoded is None else Receipt.decode(encoded)
-
     # Neighbours
 
     def start_period(self) -> list[Send | Broadcast]:
         """Return the heartbeat, and repeat all that may have been lost. Call it once a second."""
         heartbeat = self.logs.build_heartbeat()
         heartbeats = [] if heartbeat is None else [Broadcast(heartbeat)]
-        left = (team for team in self.replicas if team not in self.teams)
-        forwarded = self.forwarder.start_period(filter(self.store.has_own_coins, left))
+        # The verdict on a forwarded entry comes with the blocks of its team.
+        wanted = [team for team in self.forwarder.own.values() if team in self.replicas]
+        others = (team for team in self.replicas if team not in self.teams)
+        forwarded = self.forwarder.start_period([*wanted, *filter(self._awaits_blocks, others)])
         return [*heartbeats, *self.logs.repeat_requests(), *forwarded]
 
     def announce(self) -> list[Broadcast]:
@@ -276,14 +195,14 @@ class Keeper(Mandate):
     ) -> SlotCertificate | None:
         state = replica.state
         own = None if agent is None else agent.certificates.get(state.slot.id)
-        is_logged = state.store.count_certified() > state.slot.number
+        is_logged = replica.has_next_slot
         if own is not None:
             self.add_certificate(own)
         return state.load_certificate(state.slot.number) if is_logged else own
 
     def _is_due(self, replica: Replica, agent: SectionAgent, mandate: Mandate) -> bool:
         slot = replica.state.slot
-        if self._reported.get(replica.state.team) == slot or not mandate.admits_slot(slot):
+        if replica.reported_slot == slot or not mandate.admits_slot(slot):
             return False
         asked = {slot_id for slot_id, instance in agent.instances.items() if instance.is_asked}
         return replica.needs_block(asked) or mandate.find_inherited(slot) is not None
@@ -294,21 +213,6 @@ class Keeper(Mandate):
             for report in self.read_reports(instance.section.reports):
                 yield from report.entries
 
-    def _apply(self, replica: Replica, certificate: SlotCertificate) -> None:
-        team = replica.state.team
-        results = replica.apply(certificate)
-        if replica.halted is not None:
-            self._notices.append(TeamCaptured(team, replica.halted))
-            return
-        if len(self.roster.teams) > 1:
-            for receipt in filter(None, (result.receipt for result in results)):
-                for target in sorted({out.team for out in receipt.transfer.outputs} - {team}):
-                    self._add_receipt(LogId(team, target), receipt)
-        self.recent[certificate.slot.id] = certificate
-        if len(self.recent) > _RECENT_SLOTS * len(self.replicas):
-            del self.recent[next(iter(self.recent))]
-        self._notices.append(SlotApplied(certificate.slot, results))
-
     def _wants_log(self, log: LogId) -> bool:
         if self.follows_all or log.source in self.replicas or log.target in self.replicas:
             return True
@@ -316,33 +220,9 @@ class Keeper(Mandate):
             return self.forwarder.is_subscribed(log.source)
         return self.forwarder.is_carrier(*log)
 
-    def _take_item(self, log: LogId, item: bytes) -> None:
-        if log.has_blocks:
-            certificate = SlotCertificate.decode(item)
-            if find_team(certificate.slot) != log.source:
-                raise InvalidInput("certificate: it is of another ledger")
-            self.roster.find_generation(certificate)
-            self.add_certificate(certificate)
-            return
-        receipt = Receipt.decode(item)
-        targets = {output.team for output in receipt.transfer.outputs}
-        if receipt.transfer.team != log.source or log.target not in targets:
-            raise InvalidInput("receipt: it is between other teams")
-        receipt.verify(self.roster)
-        if self._add_receipt(log, receipt):
-            self.store.drop_coins(log.source, receipt.transfer.inputs)  # its blocks may never come
-            self._notices.append(ReceiptArrived(receipt))
-
-    def _add_receipt(self, log: LogId, receipt: Receipt) -> bool:
-        """Log a verified receipt, and put its unspent outputs for the target in the wallet."""
-        if self.store.has_item(log, receipt.id):
-            return False
-        self.logs.append(log, receipt.id, receipt.encoded)
-        target = self.store.open_team(log.target)
-        coins = name_outputs(receipt.id, receipt.transfer.outputs)
-        arrived = (coin for coin in coins if coin.output.team == log.target)
-        self.store.add_coins(coin for coin in arrived if not target.has_imported(coin.id))
-        return True
+    def _awaits_blocks(self, team: str) -> bool:
+        """Tell whether the member needs the blocks of a team that it applies, but is not in."""
+        return self.store.has_own_coins(team) or self.lacks_blocks(team)
 
 
 def fits_slot(slot: Slot, report: bytes, version: int) -> bool:

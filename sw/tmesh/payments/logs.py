@@ -34,6 +34,9 @@ _MAX_MESSAGE_BYTES = 1 << 20
 _MAX_FIELDS = 16 + max(MAX_BATCH, 5 * MAX_HEADS)
 _FINGERPRINT_BYTES = 8
 
+#: A request with this cursor, and a length that no log has, gets only the head as its answer.
+_PROBE = (1 << 32) - 1
+
 
 class LedgerMessage(enum.IntEnum):
     """The first field of each message about the ledgers. docs/formats/nodes.md has the rest."""
@@ -55,6 +58,8 @@ class _Copy:
     fingerprint: bytes = b""
     #: The member has all items of that copy below this position.
     cursor: int = 0
+    #: The last length that the neighbour has stated. A bad answer does not reset it, as `length`.
+    claim: int | None = None
 
 
 class LogSync:
@@ -91,6 +96,8 @@ class LogSync:
         self._grown: dict[LogId, None] = {}
         #: The logs that grow by the member's own votes. It need not fetch their newest item.
         self.voted = set[LogId]()
+        #: While this is true, the member asks for no items.
+        self.is_paused = False
 
     @property
     def has_news(self) -> bool:
@@ -116,9 +123,27 @@ class LogSync:
         heads = [[*self._number_log(log), *self._describe(log)] for log in logs]
         return encode_message(LedgerMessage.HEADS, *heads) if heads else None
 
-    def list_lengths(self, log: LogId) -> list[int]:
-        """Return the lengths that the neighbours claim for a log."""
-        return [copy.length for copy in self._copies.get(log, {}).values()]
+    def list_claims(self, log: LogId) -> dict[int, int]:
+        """Return the length that each neighbour has last claimed for a log."""
+        copies = self._copies.get(log, {}).items()
+        return {peer: copy.claim for peer, copy in copies if copy.claim is not None}
+
+    def build_probe(self, log: LogId) -> bytes:
+        """Return a request for a log's length, since no heartbeat tells of an empty log."""
+        unknown = _PROBE, bytes(_FINGERPRINT_BYTES)
+        return encode_message(LedgerMessage.WANTED, *self._number_log(log), *unknown, _PROBE)
+
+    def forget_claims(self, peer: int) -> None:
+        """Forget the claims of a neighbour that has been out of range."""
+        for copies in self._copies.values():
+            if peer in copies:
+                copies[peer].claim = None
+
+    def forget_cursors(self) -> None:
+        """Read all neighbours' logs again, since the member may have lost items."""
+        self._asked.clear()
+        for copies in self._copies.values():
+            copies.update((peer, dataclasses.replace(copies[peer], cursor=0)) for peer in [*copies])
 
     def repeat_requests(self) -> list[Send]:
         """Give up on all awaited answers, and ask the next neighbours. Call it once a period."""
@@ -155,6 +180,9 @@ class LogSync:
         copy = self._note_head(source, log, *fields[2:4])
         first = number("first", fields[4])
         items = array("items", fields[5])
+        if first == _PROBE:
+            yield from self._ask(log)
+            return
         # The neighbour must earn its next turn, by an answer with valid items or by a heartbeat.
         length, copy.length = copy.length, 0
         held = self._measure(log)
@@ -174,14 +202,14 @@ class LogSync:
     def _note_head(self, source: int, log: LogId, length: object, fingerprint: object) -> _Copy:
         copy = self._copies[log].setdefault(source, _Copy())
         copy.fingerprint = octets("fingerprint", fingerprint, _FINGERPRINT_BYTES)
-        copy.length = number("length", length)
+        copy.length = copy.claim = number("length", length)
         if copy.length < copy.cursor:  # the neighbour may have lost its file
             copy.cursor = 0
         return copy
 
     def _ask(self, log: LogId) -> list[Send]:
         """Ask the neighbour with news that has waited longest. So a liar wastes only its turns."""
-        if log in self._asked:
+        if log in self._asked or self.is_paused:
             return []
         copies = self._copies[log]
         for peer, copy in copies.items():

@@ -85,18 +85,24 @@ class Refused(TMeshError):
     """A transfer has not committed, for the reason `cause`.
 
     If `may_commit` is true, anybody who has the transfer can list it again, until it expires or
-    loses an input. After `pay` or `issue`, that holds only if the ledger has halted.
+    loses an input. After `pay` or `issue`, that holds only for the causes `halted` and `id-reused`.
+    Their `id` is then that of the call whose transfer is in doubt.
     """
 
-    def __init__(self, cause: Cause, detail: str = "", may_commit: bool = False) -> None:
+    def __init__(
+        self, cause: Cause, detail: str = "", may_commit: bool = False, id: str | None = None
+    ) -> None:
         super().__init__(cause, detail, may_commit)
+        self.id = id
         self.cause = cause
         self.detail = detail
         self.may_commit = may_commit
 
     def __str__(self) -> str:
         parts = [f"{self.cause}: {self.cause.meaning}", self.detail]
-        if self.may_commit:
+        if self.may_commit and self.id is not None:
+            parts.append(f"the transfer of the id {self.id} may still commit")
+        elif self.may_commit:
             needs = " with the right proofs" if self.cause in _BAD_PROOFS else ""
             parts.append(f"it may still commit if anybody lists it again{needs}")
         return "; ".join(filter(None, parts))

@@ -30,6 +30,8 @@ class Replica:
         self.state = TeamState(roster, team, store)
         self.queue = EntryQueue(roster.teams[team].size)
         self.halted: str | None = None
+        #: The last slot for which the host was asked for beliefs.
+        self.reported_slot: Slot | None = None
         self._delta = roster.genesis.sections.delta
         self._version = roster.version
         self._wanted_height = 0
@@ -41,7 +43,27 @@ class Replica:
         That is the next slot, or the one after it, since a neighbour may finish a moment earlier.
         """
         is_open = self.state.store.count_certified() <= slot.number
-        return is_open and slot.number <= self.state.slot.number + 1 and self.halted is None
+        is_near = slot.number <= self.state.slot.number + 1
+        return is_open and is_near and self.is_whole and self.halted is None
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the state is back at its count of slots, after any rebuild.
+
+        Until then, the member signs nothing for this team. It has forgotten its votes in the
+        earlier slots, and could help to certify a second value.
+        """
+        return self.state.slot.number >= self.state.store.count_reached()
+
+    @property
+    def is_replaying(self) -> bool:
+        """Whether the state is on its way back to that count."""
+        return not self.is_whole and self.halted is None
+
+    @property
+    def has_next_slot(self) -> bool:
+        """Whether the store holds the certificate that comes next."""
+        return self.state.store.count_certified() > self.state.slot.number
 
     @property
     def window(self) -> float:

@@ -50,6 +50,11 @@ class SwarmRoster:
         geneses = self._memberships if ever else self._memberships[-1:]
         return sorted({team for teams in geneses for team in teams.get(key, ())})
 
+    @property
+    def has_teamless_member(self) -> bool:
+        """Whether a present member is in no team."""
+        return len(self._memberships[-1]) < len(self.genesis.keys)
+
     def find_agent(self, key: bytes) -> int | None:
         """Return the agent number of a public key, or None unless it is a present member's."""
         keys = self.genesis.keys

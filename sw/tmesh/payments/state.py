@@ -1,7 +1,7 @@
 """One team's ledger: a function of its certificates, applied in the order of their slots."""
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from tmesh.consensus.sections import SlotCertificate
@@ -19,7 +19,7 @@ from tmesh.support.errors import InvalidInput
 
 
 class BrokenBlock(InvalidInput):
-    """A team has certified a block that breaks the rules. It has more liars than it tolerates."""
+    """A certified block breaks the rules. Its team is captured, or the member's state is false."""
 
 
 class TransferResult(NamedTuple):
@@ -58,6 +58,8 @@ class TeamState:
         Those of the entries that the next block must judge, since the last has not marked them.
     voids
         The number of void slots since that block.
+    committed
+        The transfers that the last call of `apply` has committed.
     """
 
     def __init__(self, roster: SwarmRoster, team: str, store: TeamStore) -> None:
@@ -70,6 +72,7 @@ class TeamState:
         self.agenda = Agenda()
         self.waiting = frozenset[SignedTransfer]()
         self.voids = self.slot.number
+        self.committed: list[ValidTransfer] = []
         self._header = BlockHeader()
         #: By version: the checks of the agenda. A block may be of an older one than the reports.
         self._checked: dict[int, list[ValidTransfer | Cause]] = {}
@@ -115,6 +118,7 @@ class TeamState:
         """
         assert certificate.slot == self.slot, "certificates must be applied in order"
         results = []
+        self.committed = []
         if (block := read_block(certificate)) is None:
             self.store.write_slot(self.slot.number, None)
             self.voids += 1
@@ -123,7 +127,9 @@ class TeamState:
             own_version = self._roster.find_version(certificate) if block.header.version > 1 else 1
             if offence := find_break(block.header, self.tip, self._header.version, own_version):
                 raise BrokenBlock(f"slot {self.slot.number} {offence}")
-            self.store.write_slot(self.slot.number, self._list_changes(block))
+            commits = self._check_commits(block)
+            self.store.write_slot(self.slot.number, self._list_changes(commits))
+            self.committed = list(commits.values())
             results = self._list_results(certificate)
             self._move_tip(certificate)
         self.slot = name_slot(self.team, self.slot.number + 1)
@@ -155,15 +161,12 @@ class TeamState:
         """Read the certificate of a slot from the store."""
         return SlotCertificate.decode(self.store.read_certificate(number))
 
-    def _list_changes(self, block: LedgerBlock) -> BlockChanges:
-        """Check a block's commits once more, and list their effects. Raises `BrokenBlock`."""
+    def _check_commits(self, block: LedgerBlock) -> dict[int, ValidTransfer]:
+        """Check a block's commits once more, and return them by place. Raises `BrokenBlock`."""
         header = block.header
         assert len(header.verdicts) == len(self.agenda.entries), "the tip fixes their number"
         checked = self.check_agenda(header.version)
-        commits: list[tuple[bytes, int]] = []
-        spent: list[bytes] = []
-        imported: list[bytes] = []
-        made: list[Coin] = []
+        commits = {}
         claimed = set[bytes]()
         for place in header.list_commits():
             if place < len(checked):
@@ -175,13 +178,21 @@ class TeamState:
             if not claimed.isdisjoint(valid.claims):
                 raise BrokenBlock(f"slot {self.slot.number} commits two rivals")
             claimed.update(valid.claims)
-            commits.append((valid.id, place))
+            commits[place] = valid
+        return commits
+
+    def _list_changes(self, commits: Mapping[int, ValidTransfer]) -> BlockChanges:
+        spent: list[bytes] = []
+        imported: list[bytes] = []
+        made: list[Coin] = []
+        for valid in commits.values():
             spent += [name for name in valid.transfer.inputs if name not in valid.imported]
             imported += valid.imported
             coins = name_outputs(valid.id, valid.transfer.outputs)
             made += [coin for coin in coins if coin.output.team == self.team]
         assert len({*spent, *imported}) == len(spent) + len(imported), "no output is spent twice"
-        return BlockChanges(commits, spent, imported, made)
+        places = [(valid.id, place) for place, valid in commits.items()]
+        return BlockChanges(places, spent, imported, made)
 
     def _list_results(self, certificate: SlotCertificate) -> list[TransferResult]:
         """List the verdicts on the waiting entries, and then the commits of the marked ones."""

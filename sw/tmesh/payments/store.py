@@ -1,9 +1,24 @@
 """The storage that a host provides for its ledgers. Writes become durable together, at `commit`."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
+from tmesh.payments.account import HistoryRow, Holding
 from tmesh.payments.transfers import Coin, Output
+from tmesh.support.errors import FileError
+
+
+class DamagedState(FileError):
+    """Any read of a store may raise this, for a damaged item or for state that items determine."""
+
+
+class SlotCounts(NamedTuple):
+    """A member's counts of one team's slots. They outlast a rebuild."""
+
+    #: The most slots that it has ever applied. Its journal has forgotten its votes in those.
+    reached: int = 0
+    #: It needs this many, since a receipt from the last one concerns its own coins.
+    wanted: int = 0
 
 
 class BlockChanges(NamedTuple):
@@ -16,13 +31,16 @@ class BlockChanges(NamedTuple):
 
 
 class TeamStore(Protocol):
-    """A team's certificates, and the state that follows from them. Nothing is ever taken back."""
+    """A team's certificates, and the state that follows from them."""
 
     def count_certified(self) -> int:
         """Return the number of slots with a certificate. They have no gap."""
 
     def count_applied(self) -> int:
         """Return the number of slots that the state includes."""
+
+    def count_reached(self) -> int:
+        """Return the most slots that the state has ever included."""
 
     def read_certificate(self, number: int) -> bytes:
         """Return the encoded certificate of a slot. Of a fork, it is the one that came first."""
@@ -85,6 +103,13 @@ class LedgerStore(LogStore, Protocol):
     `TeamStore.write_slot` keeps it up to date. No verdict depends on it.
     """
 
+    @property
+    def counts(self) -> Mapping[str, SlotCounts]:
+        """The counts of each team whose ledger the member has begun to apply."""
+
+    def write_counts(self, team: str, counts: SlotCounts) -> None:
+        """Store a team's counts of slots."""
+
     def open_team(self, team: str) -> TeamStore:
         """Return the part that belongs to one team's ledger."""
 
@@ -92,16 +117,39 @@ class LedgerStore(LogStore, Protocol):
         """Return a transfer's encoded receipt, if any log has it."""
 
     def add_coins(self, coins: Iterable[Coin]) -> None:
-        """Put outputs into the wallet."""
+        """Put outputs into the wallet. It must not hold them yet."""
 
-    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> None:
-        """Take these outputs out of the wallet, if `team` keeps them."""
+    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> list[Coin]:
+        """Take those of some outputs out of the wallet that `team` keeps, and return them."""
 
-    def list_own_coins(self, issuer: bytes, asset: str) -> Iterator[Coin]:
-        """Yield the member's own coins of one asset, the largest first."""
+    def list_own_coins(
+        self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
+    ) -> Iterator[Coin]:
+        """Yield the member's own coins of one asset, the largest first, except `skipped` ids."""
+
+    def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:
+        """Count up to `limit` of the member's coins of one asset with at least `min_amount`."""
+
+    def list_holdings(self, asset: str | None = None) -> list[Holding]:
+        """List the member's totals: all, or those of the assets with one name."""
 
     def has_own_coins(self, team: str) -> bool:
         """Tell whether a team keeps any of the member's own coins."""
+
+    def add_history(self, rows: Sequence[HistoryRow]) -> None:
+        """Append those `rows` of one block that the member's history lacks."""
+
+    def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
+        """Store the nonces and ids of commits that needed the member's signature."""
+
+    def set_items_aside(self) -> None:
+        """Turn all items of the logs into *spares*, and delete the state and the coins."""
+
+    def find_spare(self, after: int) -> tuple[int, bytes] | None:
+        """Return the first spare whose number exceeds `after`, with that number."""
+
+    def drop_spare(self, number: int) -> None:
+        """Delete a spare."""
 
     def count_start(self) -> int:
         """Return a number that exceeds all earlier results, once it is committed."""

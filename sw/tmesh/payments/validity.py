@@ -33,6 +33,11 @@ class ValidTransfer(NamedTuple):
         """The names that at most one commit may ever use: the inputs, or without any the id."""
         return self.transfer.inputs or (self.id,)
 
+    @property
+    def signers(self) -> set[bytes]:
+        """The keys whose signatures it needs."""
+        return set().union(*_list_signers(self.transfer, self.spent))
+
 
 class Validator:
     """Checks entries against the history that `store` holds of the ledger of `team`."""
@@ -143,13 +148,7 @@ def check_signers(
     version: int,
 ) -> None:
     """Raise `Refused` unless all owners have signed, and each issuer whose asset's sum changes."""
-    surplus: dict[tuple[bytes, str], int] = defaultdict(int)
-    for output in spent:
-        surplus[output.issuer, output.asset] += output.amount
-    for output in transfer.outputs:
-        surplus[output.issuer, output.asset] -= output.amount
-    owners = {output.owner for output in spent if output.owner}
-    issuers = {issuer for (issuer, _), amount in surplus.items() if amount}
+    owners, issuers = _list_signers(transfer, spent)
     if not owners <= proofs.signatures.keys():
         raise Refused(Cause.UNSIGNED)
     if not issuers <= proofs.signatures.keys():
@@ -158,6 +157,17 @@ def check_signers(
         is_barred = VERSIONS[version].refuses_weak_keys and is_weak(key)
         if is_barred or not proofs.has_signed(key, swarm_id, transfer_id):
             raise Refused(Cause.FALSE_SIGNATURE)
+
+
+def _list_signers(transfer: Transfer, spent: Sequence[Output]) -> tuple[set[bytes], set[bytes]]:
+    """Return the owners of a transfer's inputs, and the issuers whose assets' sums it changes."""
+    surplus: dict[tuple[bytes, str], int] = defaultdict(int)
+    for output in spent:
+        surplus[output.issuer, output.asset] += output.amount
+    for output in transfer.outputs:
+        surplus[output.issuer, output.asset] -= output.amount
+    owners = {output.owner for output in spent if output.owner}
+    return owners, {issuer for (issuer, _), amount in surplus.items() if amount}
 
 
 def number_claims(checked: Sequence[ValidTransfer | Cause], version: int) -> Claims:

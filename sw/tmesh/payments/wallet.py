@@ -1,5 +1,7 @@
 """Choosing the coins of a member's payments, so that its owner need not think of outputs."""
 
+import itertools
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -28,6 +30,9 @@ MAX_MERGES = 16
 
 _MAX_DOUBLINGS = 10
 
+#: One plan reads at most the coins that its merges can take.
+_MAX_PLANNED_COINS = MAX_MERGES * MAX_ENDS
+
 #: The most bytes of a receipt, without its votes and its transfer.
 _RECEIPT_BYTES = 800
 
@@ -44,6 +49,8 @@ class PaymentOrder(NamedTuple):
     #: The earlier transfers for this order, which have failed. Each doubles the next one's life,
     #: since liars can keep an entry waiting until its member leads a block.
     failures: int = 0
+    #: That of the payment's transfer, by default a random one. Merges always get a random one.
+    nonce: int | None = None
 
 
 class PaymentPlan(NamedTuple):
@@ -68,52 +75,69 @@ class Wallet:
 
     def plan_issue(self, order: PaymentOrder) -> SignedTransfer:
         """Return the transfer that creates an amount of one of the member's own assets."""
-        team = self._list_sources(order)[0]
+        team = self._list_sources(order, self._keeper.roster.prefixes)[0]
+        self._keeper.adopt(team)
         return self._sign(team, [], [self._build_output(order, team)], order)
 
-    def plan_payment(self, order: PaymentOrder, waiting: Sequence[int] = ()) -> PaymentPlan:
+    def plan_payment(
+        self, order: PaymentOrder, waiting: Sequence[int] = (), further: int = 0
+    ) -> PaymentPlan:
         """Plan the next step of a payment. Raises `Refused` if it cannot succeed.
 
-        `waiting` has the amounts of further payments in this asset. The change is split for them,
-        so that they can run side by side.
+        `waiting` has the amounts of the next payments in this asset, and `further` counts those
+        after them. The change is split for them while too few coins are free.
         """
-        sources = self._list_sources(order)
+        store = self._keeper.store
+        holdings = [
+            each for each in store.list_holdings(order.asset) if each.issuer == order.issuer
+        ]
+        if (balance := sum(holding.amount for holding in holdings)) < order.amount:
+            detail = f"it is {balance:,} {order.asset} of the issuer {order.issuer.hex()}"
+            raise Refused(Cause.NO_FUNDS, detail)
+        sources = self._list_sources(order, [holding.team for holding in holdings])
         free = defaultdict[str, list[Coin]](list)
         totals = Counter[str]()
-        busy = 0
-        for coin in self._keeper.store.list_own_coins(order.issuer, order.asset):
-            if coin.id in self.reserved:
-                busy += coin.output.amount
-                continue
+        coins = store.list_own_coins(order.issuer, order.asset, self.reserved)
+        for coin in itertools.islice(coins, _MAX_PLANNED_COINS):
             team = coin.output.team
             free[team].append(coin)
             totals[team] += coin.output.amount
             if team in sources and totals[team] >= order.amount:
                 break
-        if totals.total() + busy < order.amount:
-            balance = f"{totals.total() + busy:,} {order.asset}"
-            raise Refused(Cause.NO_FUNDS, f"it is {balance} of the issuer {order.issuer.hex()}")
         home = max(sources, key=totals.__getitem__)
         if totals[home] >= order.amount and len(free[home]) <= MAX_ENDS:
-            payment = self._build_payment(order, home, free[home], waiting)
+            pieces = self._count_pieces(order, waiting, further)
+            payment = self._build_payment(order, home, free[home], waiting[:pieces])
             if payment.size <= MAX_ENTRY_BYTES:
                 return PaymentPlan(payment)
-        if totals.total() < order.amount:
+        if totals.total() < order.amount and sum(map(len, free.values())) < _MAX_PLANNED_COINS:
             return PaymentPlan()
         if totals[home] >= order.amount:
             free = defaultdict(list, {home: free[home]})
-        moving = order._replace(memo="", team=home)
+        moving = order._replace(memo="", team=home, nonce=None)
         merges = [merge for coins in free.values() for merge in self._build_merges(coins, moving)]
         if not merges:
             raise Refused(Cause.TOO_LONG, "the receipts of its coins are too long")
         return PaymentPlan(merges=merges[:MAX_MERGES])
 
-    def _list_sources(self, order: PaymentOrder) -> list[str]:
-        """List the teams that the member can pay from. Those of the payee come first."""
-        if not self._keeper.teams:
-            raise Refused(Cause.WRONG_TEAM, "this member is in no team")
-        wanted = self._keeper.roster.list_teams(order.payee) if order.team is None else [order.team]
-        return sorted(self._keeper.teams, key=lambda team: team not in wanted)
+    def _list_sources(self, order: PaymentOrder, fallback: Sequence[str]) -> list[str]:
+        """List the teams that the member can pay from. Those of the payee come first.
+
+        A member without a team sends its transfers to one of the `fallback`.
+        """
+        keeper = self._keeper
+        if not keeper.teams and keeper.roster.find_agent(keeper.key) is None:
+            raise Refused(Cause.WRONG_TEAM, "this node has left its swarm: `tmesh ledger sweep`")
+        wanted = keeper.roster.list_teams(order.payee) if order.team is None else [order.team]
+        return sorted(keeper.teams or fallback, key=lambda team: team not in wanted)
+
+    def _count_pieces(self, order: PaymentOrder, waiting: Sequence[int], further: int) -> int:
+        """Return into how many pieces each coin must split, so that each payment gets one."""
+        if not waiting:
+            return 1
+        demand = len(waiting) + further + len(self.reserved)
+        coins = self._keeper.store.count_own_coins(order.issuer, order.asset, max(waiting), demand)
+        return math.ceil(demand / max(coins, 1))
 
     def _build_output(self, order: PaymentOrder, source: str) -> Output:
         """Address the payee's output to its team that is nearest to `source`."""
@@ -165,13 +189,14 @@ class Wallet:
     def _sign(
         self, team: str, coins: Sequence[Coin], outputs: Sequence[Output], order: PaymentOrder
     ) -> SignedTransfer:
-        expiry = NEVER  # the height of another team is not known
-        if team in self._keeper.teams:
+        expiry = NEVER  # a coin's way home may outrun the blocks that tell of that team's height
+        if team in self._keeper.teams or not self._keeper.teams:
             replica = self._keeper.replicas[team]
             lifetime = LIFETIME_BLOCKS << min(order.failures, _MAX_DOUBLINGS)
             expiry = replica.state.tip.height + replica.queue.estimate_blocks() + lifetime
         inputs = [coin.id for coin in coins]
-        transfer = Transfer(inputs, outputs, order.memo, expiry, self._draw_nonce(), team)
+        nonce = self._draw_nonce() if order.nonce is None else order.nonce
+        transfer = Transfer(inputs, outputs, order.memo, expiry, nonce, team)
         if any(output.team != team for output in outputs):
             self._check_receipt_size(transfer)
         return transfer.sign(

@@ -136,6 +136,8 @@ class Heritage:
             generation, signer = estate[0], self._signers[estate[0]]
             if signer is None or not self._has_quorum(self._find_source(estate)):
                 continue
+            if self._is_rebuilding(estate[1]):  # its seal would omit blocks that it has voted for
+                continue
             genesis = self._swarm.geneses[generation]
             for quorum in read_quorums(self._home.find_journal(genesis), genesis):
                 if quorum.final:
@@ -144,6 +146,11 @@ class Heritage:
                     self.add_lock(quorum)
             if self._archive.is_whole:  # a seal without a damaged certificate would free its slot
                 self.store_seal(Seal.sign(signer, estate, *self._list_holdings(estate)))
+
+    def _is_rebuilding(self, prefix: str) -> bool:
+        if self._keeper is None or prefix not in self._keeper.replicas:
+            return False
+        return not self._keeper.replicas[prefix].is_whole
 
     def _list_holdings(self, estate: Estate) -> tuple[set[bytes], list[Certificate]]:
         """Return the keys of an estate's certificates, and its locks.

@@ -1,6 +1,12 @@
 """The ledger on a real node.
 
-`service` runs the rules of `tmesh.payments`, with the user's `judge`. `payer` sees a payment
-through to its end. `calls` has the methods of `node.ledger`, which `server` and `client` carry over
-the control socket. `requests` is the light part of that client, which the commands use.
+`service` runs the rules of `tmesh.payments`, with the user's `judge`, and knows their `freshness`.
+Its `events` end the `waits` of the users' calls.
+
+`payer` sees a call through to its end: `call_ids` finds its earlier transfers, `planner` signs the
+next one, and `settler` lists it. `reader` answers the calls that pay nothing, and `offline` those
+that need no running node.
+
+`calls` has the methods of `node.ledger`, which `server` and `client` carry over the control socket.
+`requests` is the light part of that client, which the commands use.
 """

@@ -3,22 +3,31 @@
 import asyncio
 import contextlib
 import logging
-from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
-from typing import NamedTuple
+from functools import partial
+from pathlib import Path
+from typing import overload
 
 from tmesh.consensus.wire.curve import is_weak
 from tmesh.consensus.wire.encoding import octets
+from tmesh.consensus.wire.keys import KEY_BYTES
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.blocks.versions import VERSIONS
-from tmesh.fusion.encoding import DIGEST_BYTES, normalise_label
+from tmesh.fusion.encoding import normalise_label
 from tmesh.node.home import Home
 from tmesh.node.ledger.keys import KeyName, find_key, find_payee
+from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.offline import back_up_ledger
 from tmesh.node.ledger.payer import Payer
-from tmesh.node.ledger.requests import choose_id
+from tmesh.node.ledger.reader import LedgerReader
+from tmesh.node.ledger.requests import check_id, choose_id
 from tmesh.node.ledger.service import LedgerService
+from tmesh.node.ledger.waits import await_verdict, catch_up, run_call, run_query
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Member
+from tmesh.payments.account import Cursor, HistoryRow
+from tmesh.payments.account import Holding as Holding
+from tmesh.payments.account import sum_coins as sum_coins
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.state import TransferResult
@@ -28,15 +37,6 @@ from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput, LinkError
 
 log = logging.getLogger("tmesh.node")
-
-
-class Holding(NamedTuple):
-    """An owner's total of one asset in one team."""
-
-    issuer: bytes
-    asset: str
-    team: str
-    amount: int
 
 
 class Ledger:
@@ -57,6 +57,8 @@ class Ledger:
         self._keeper = service.keeper
         self._secret = home.secret
         self._members = MemberNames(home.folder)
+        self._folder = home.folder
+        self._reader = LedgerReader(service)
         self._payer = Payer(service, home.secret)
         self._explain_wait = explain
 
@@ -86,7 +88,7 @@ class Ledger:
         `pay` explains the other arguments.
         """
         payee = self.key if to is None else find_payee(to, self._members)
-        order = _check_order(PaymentOrder(self.key, asset, amount, payee, memo, team))
+        order = _check_order(PaymentOrder(self.key, _check_asset(asset), amount, payee, memo, team))
         async with self._limit_wait(timeout, call_id := choose_id(id)):
             return await self._payer.issue(order, call_id)
 
@@ -107,7 +109,8 @@ class Ledger:
         Parameters
         ----------
         issuer
-            That of the asset. It is needed only if the node has two assets of this name.
+            That of the asset. It is needed if the node has two assets of this name, or if its last
+            payment without an `issuer` was in another asset of this name.
         memo
             Up to 255 bytes of public text.
         team
@@ -121,31 +124,48 @@ class Ledger:
         """
         issuer_key = b"" if issuer is None else find_key("issuer", issuer, self._members)
         payee = find_payee(to, self._members)
-        order = _check_order(PaymentOrder(issuer_key, asset, amount, payee, memo, team))
+        spelling = _check_spelling(asset)
+        order = _check_order(PaymentOrder(issuer_key, spelling, amount, payee, memo, team))
         async with self._limit_wait(timeout, call_id := choose_id(id)):
             return await self._payer.pay(order, call_id)
 
-    async def balance(self, owner: KeyName | None = None) -> list[Holding]:
-        """Return the total of each asset in each team, of the node or an `owner`; see `coins`."""
-        return sum_coins(await self.coins(owner))
+    async def lookup(self, id: str) -> Receipt | None:
+        """Return the receipt of the call of `pay` or `issue` with this `id`. It never pays.
 
-    async def coins(self, owner: KeyName | None = None) -> list[Coin]:
+        None means that no transfer of this id has committed, or ever can. Raises `MayStillCommit`
+        if that is still open.
+        """
+        look_up = partial(self._payer.look_up, check_id(id))
+        with contextlib.suppress(MayStillCommit):
+            return await run_query(self._service, look_up)
+        await catch_up(self._service, spares_judge=True)
+        return await run_query(self._service, look_up)
+
+    async def balance(
+        self, owner: KeyName | None = None, *, asset: str | None = None
+    ) -> Listing[Holding]:
+        """Return the total of each asset in each team, of the node or an `owner`; see `coins`.
+
+        `asset` selects one name. Anybody can send a node assets with ever more names.
+        """
+        spelling = None if asset is None else _check_spelling(asset)
+        return await self._reader.list_holdings(self._find_owner(owner), spelling)
+
+    async def coins(self, owner: KeyName | None = None) -> Listing[Coin]:
         """List the unspent outputs of the node or of another `owner`, as this node knows them.
 
         The owner ``b""`` lists those without an owner. For all but the node's own key, the list
         covers only the node's teams. The call first waits up to 4Δ for blocks on their way.
         """
-        if owner is None:
-            owner = self.key
-        key = b"" if owner in (b"", "") else find_key("owner", owner, self._members)
-        teams = self._keeper.roster.list_teams(key)
-        if key != self.key and teams and set(teams).isdisjoint(self._keeper.teams):
-            raise InvalidInput("owner: it shares no team with this node, so ask its own node")
-        self._check_running()
-        await self._service.catch_up()
-        self._check_running()
-        coins = self._service.file.list_coins(key)
-        return [coin for coin in coins if key == self.key or coin.output.team in self._keeper.teams]
+        return await self._reader.list_coins(self._find_owner(owner))
+
+    async def history(self, after: str | None = None, *, limit: int = PAGE_ROWS) -> HistoryPage:
+        """List up to `limit` of the node's incoming and outgoing payments, the oldest first.
+
+        `after` is the cursor of the last row or page that the caller has, or "0" for the start.
+        Raises `InvalidInput` if it does not fit this node's history, as after a restore.
+        """
+        return await self._reader.read_page(Cursor.parse(after), limit)
 
     async def submit(
         self, transfer: Transfer | SignedTransfer, *, timeout: float | None = None
@@ -157,35 +177,79 @@ class Ledger:
         only if `Refused.may_commit` is false.
         """
         self._check_running()
-        entry = self._sign(transfer) if isinstance(transfer, Transfer) else transfer
-        if not isinstance(entry, SignedTransfer):
+        if isinstance(transfer, Transfer):
+            transfer = await run_query(self._service, partial(self._sign, transfer))
+        if not isinstance(transfer, SignedTransfer):
             raise InvalidInput("transfer must be a Transfer, or the result of its method `sign`")
-        octets("proofs", entry.proofs)
+        octets("proofs", transfer.proofs)
         try:
-            decoded = Transfer.decode(entry.body)
+            decoded = Transfer.decode(transfer.body)
         except InvalidInput as error:
             raise Refused(Cause.MALFORMED, str(error)) from None
-        self._check_payees(decoded)
+        async with self._limit_wait(timeout, None, decoded.team):
+            return await run_call(self._service, partial(self._submit, transfer, decoded))
+
+    def receipt(self, transfer_id: bytes) -> Receipt | None:
+        """Return the receipt of a transfer that the node knows to have committed, or else None.
+
+        The first 8 bytes of the id suffice. Any thread may call this, such as a judge's.
+        """
+        self._check_running()
+        return self._reader.find_receipt(transfer_id)
+
+    async def deposit(self, receipt: Receipt) -> None:
+        """Tell the node of a payment to its key, which committed in a team that it does not follow.
+
+        The node then fetches that team's blocks, and can spend the coins. Raises `InvalidInput` if
+        the receipt is false, or pays nothing to the node. A repetition changes nothing.
+        """
+        if not isinstance(receipt, Receipt):
+            raise InvalidInput("receipt must be a Receipt; `Receipt.decode` reads its bytes")
+        await run_query(self._service, partial(self._keeper.deposit, receipt))
+        self._service.file.commit()
+        self._service.plan_step()
+
+    @overload
+    def watch(self, after: None = None) -> AsyncGenerator[TransferResult, None]: ...
+
+    @overload
+    def watch(self, after: str) -> AsyncGenerator[HistoryRow, None]: ...
+
+    def watch(self, after: str | None = None) -> AsyncGenerator[TransferResult | HistoryRow, None]:
+        """Yield each verdict of the node's teams from this call on, and each payment into them.
+
+        With a cursor `after`, yield the rows of `history` instead: first the stored ones, and then
+        each new one, without a gap or a repeat.
+        """
+        if after is None:
+            return self._service.events.results.stream_from_now()
+        return self._reader.follow_history(Cursor.parse(after))
+
+    async def backup(self, file: str | Path) -> None:
+        """Copy the node's ledger into one `file`, which `tmesh.merge` also reads."""
+        self._check_running()
+        await asyncio.to_thread(back_up_ledger, self._folder, file)
+
+    async def _submit(self, entry: SignedTransfer, transfer: Transfer) -> Receipt:
+        self._check_payees(transfer)
         detail = ""
         try:
-            async with self._limit_wait(timeout, None, decoded.team):
-                outcome = await self._service.await_verdict(entry, decoded.team)
+            outcome = await await_verdict(self._service, entry, transfer.team)
         except Refused as refusal:  # an earlier call may have listed it
             outcome, detail = refusal.cause, refusal.detail
         if isinstance(outcome, Receipt):
             return outcome
-        replica = self._keeper.replicas.get(decoded.team)
-        has_failed = replica is not None and replica.state.has_failed(decoded)
-        raise Refused(outcome, detail, may_commit=not has_failed and not outcome.is_permanent)
+        is_final = self._keeper.has_failed(transfer) or outcome.is_permanent
+        raise Refused(outcome, detail, may_commit=not is_final)
 
-    def receipt(self, transfer_id: bytes) -> Receipt | None:
-        """Return the receipt of a transfer that the node knows to have committed, or else None."""
-        self._check_running()
-        return self._keeper.find_receipt(octets("id", transfer_id, DIGEST_BYTES))
-
-    def watch(self) -> AsyncGenerator[TransferResult, None]:
-        """Yield each verdict of the node's teams from now on, and each payment into these teams."""
-        return self._service.results.stream()
+    def _find_owner(self, owner: KeyName | None) -> bytes:
+        if owner is None:
+            return self.key
+        key = b"" if owner in (b"", "") else find_key("owner", owner, self._members)
+        teams = self._keeper.roster.list_teams(key)
+        if key != self.key and teams and set(teams).isdisjoint(self._keeper.teams):
+            raise InvalidInput("owner: it shares no team with this node, so ask its own node")
+        return key
 
     def _sign(self, transfer: Transfer) -> SignedTransfer:
         transfer.encode()  # that checks the inputs
@@ -227,32 +291,39 @@ class Ledger:
             raise MayStillCommit(str(error), call_id) from error
 
 
-def sum_coins(coins: Iterable[Coin]) -> list[Holding]:
-    """Add up coins by issuer, asset and team."""
-    totals = Counter[tuple[bytes, str, str]]()
-    for _, output in coins:
-        totals[output.issuer, output.asset, output.team] += output.amount
-    return [Holding(*asset, amount) for asset, amount in sorted(totals.items())]
-
-
 def warn_of_lost_coins(leaver: Member, holdings: Iterable[Holding] | None) -> list[str]:
     """Warn of each of the `holdings` of a member that a proposal removes; None means unknown."""
+    member = f"the departing member {leaver.address}"
+    advice = "run `tmesh ledger sweep` on its machine, and destroy its key once that has committed"
     if holdings is None:
-        return [f"the departing member {leaver.address} may own coins in teams without this node"]
+        return [f"{member} may own coins in teams without this node; {advice}"]
     return [
-        f"the departing member {leaver.address} owns {holding.amount:,} {holding.asset} of "
-        f"{holding.issuer.hex()}, which only its key can spend; pay them on first, or keep the key"
+        f"{member} owns {holding.amount:,} {holding.asset} of {holding.issuer.hex()}, which only "
+        f"its key can spend; {advice}"
         for holding in holdings
     ]
 
 
-def _check_order(order: PaymentOrder) -> PaymentOrder:
-    """Return an order with its asset's name in NFC. Raises `InvalidInput` for a bad field."""
+def _check_asset(asset: object) -> str:
+    """Return the name of a new asset in NFC. Raises `InvalidInput` for a bad one."""
     try:
-        asset = normalise_label(order.asset)
+        return normalise_label(asset)
     except InvalidInput as error:
         raise InvalidInput(f"asset: {error}") from None
+
+
+def _check_spelling(asset: str) -> str:
+    """Return an asset's name as it is given, if a coin can have that, and else in NFC."""
+    try:
+        Output(bytes(KEY_BYTES), asset, 1).encode()
+    except InvalidInput:
+        return _check_asset(asset)
+    return asset
+
+
+def _check_order(order: PaymentOrder) -> PaymentOrder:
+    """Return an order with a plain integer as its amount. Raises `InvalidInput` for a bad field."""
     amount = checks.integer("amount", order.amount, 1, MAX_AMOUNT)
-    output = Output(order.payee, asset, amount, team="" if order.team is None else order.team)
+    output = Output(order.payee, order.asset, amount, team="" if order.team is None else order.team)
     Transfer([], [output], order.memo).encode()  # that checks the texts
-    return order._replace(asset=asset, amount=amount)
+    return order._replace(amount=amount)

@@ -1,19 +1,25 @@
 """The calls of `client.ledger`, which block until the node in a folder has answered."""
 
-from collections.abc import Iterator
+import logging
+from collections.abc import Iterator, Mapping
 from pathlib import Path
+from typing import Any, overload
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger import plain
-from tmesh.node.ledger.calls import Holding
 from tmesh.node.ledger.keys import KeyName
+from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.offline import back_up_ledger, sweep_coins
 from tmesh.node.ledger.requests import Connector, LedgerRequests, Order
+from tmesh.payments.account import Cursor, HistoryRow, Holding
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import NO_LEDGER
 from tmesh.payments.state import TransferResult
 from tmesh.payments.transfers import Coin, Transfer
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
+
+log = logging.getLogger("tmesh.node")
 
 
 class LedgerClient:
@@ -26,6 +32,7 @@ class LedgerClient:
     def __init__(
         self, folder: Path, timeout: float | None, connect: Connector | None = None
     ) -> None:
+        self._folder = Path(folder)
         self._requests = LedgerRequests(folder, timeout, connect)
 
     @property
@@ -69,15 +76,34 @@ class LedgerClient:
         order = _check_order(amount, asset, memo, team)
         return plain.parse_receipt(self._requests.pay(order, to, issuer, id, timeout))
 
-    def balance(self, owner: KeyName | None = None) -> list[Holding]:
-        """Return the total of each asset in each team, for the node or for another `owner`."""
-        rows = self._requests.list_owned("balance", owner)
-        return [Holding(**row | {"issuer": bytes.fromhex(row["issuer"])}) for row in rows]
+    def lookup(self, id: str) -> Receipt | None:
+        """Return the receipt of the call with this `id`, or None if it cannot commit."""
+        reply = self._requests.look_up(id)
+        return None if reply is None else plain.parse_receipt(reply)
 
-    def coins(self, owner: KeyName | None = None) -> list[Coin]:
+    def balance(
+        self, owner: KeyName | None = None, *, asset: str | None = None
+    ) -> Listing[Holding]:
+        """Return the total of each asset in each team, for the node or for another `owner`."""
+        _check_texts(asset="" if asset is None else asset)
+        reply = self._requests.list_owned("balance", owner, asset)
+        rows = (
+            Holding(**row | {"issuer": bytes.fromhex(row["issuer"])}) for row in reply["balance"]
+        )
+        return Listing(rows, *_read_freshness(reply))
+
+    def coins(self, owner: KeyName | None = None) -> Listing[Coin]:
         """List the unspent outputs of the node or of another `owner`; ``b""`` is nobody."""
-        rows = self._requests.list_owned("coins", owner)
-        return list(map(plain.parse_coin, rows))
+        reply = self._requests.list_owned("coins", owner)
+        return Listing(map(plain.parse_coin, reply["coins"]), *_read_freshness(reply))
+
+    def history(self, after: str | None = None, *, limit: int = PAGE_ROWS) -> HistoryPage:
+        """List up to `limit` of the node's payments after a cursor, the oldest first."""
+        arguments = {"after": str(Cursor.parse(after)), "limit": checks.integer("limit", limit)}
+        reply = self._requests.ask("ledger", {"history": arguments})
+        page = HistoryPage(map(plain.parse_row, reply["history"]), *_read_freshness(reply))
+        page.cursor = reply["cursor"]
+        return page
 
     def submit(
         self, transfer: Transfer | SignedTransfer, *, timeout: float | None = None
@@ -97,9 +123,36 @@ class LedgerClient:
         reply = self._requests.ask("ledger", {"receipt": arguments})
         return None if reply["receipt"] is None else plain.parse_receipt(reply)
 
-    def watch(self) -> Iterator[TransferResult]:
-        """Yield each verdict of the node's teams from now on, and each payment into these teams."""
-        yield from map(plain.parse_result, self._requests.watch())
+    def deposit(self, receipt: Receipt) -> None:
+        """Tell the node of a payment to its key in a team that it does not follow."""
+        if not isinstance(receipt, Receipt):
+            raise InvalidInput("receipt must be a Receipt; `Receipt.decode` reads its bytes")
+        self._requests.ask("ledger", {"deposit": {"receipt": receipt.encoded.hex()}})
+
+    @overload
+    def watch(self, after: None = None) -> Iterator[TransferResult]: ...
+
+    @overload
+    def watch(self, after: str) -> Iterator[HistoryRow]: ...
+
+    def watch(self, after: str | None = None) -> Iterator[TransferResult | HistoryRow]:
+        """Yield each verdict from this call on, or each row of the history `after` a cursor."""
+        if after is None:
+            return (plain.parse_result(reply) for reply in self._requests.watch())
+        rows = self._requests.follow_history(str(Cursor.parse(after)))
+        return (plain.parse_row(reply) for reply in rows)
+
+    def backup(self, file: str | Path) -> None:
+        """Copy the node's ledger into one `file`. The node need not run."""
+        back_up_ledger(self._folder, file)
+
+    def sweep(self, to: KeyName, *, ledger: str | Path | None = None) -> list[SignedTransfer]:
+        """Sign a transfer of each of the node's coins, for any member to `submit`.
+
+        This is for a member that has left its swarm, so it needs no running node. It reads the
+        coins from the node's own file, or from a present member's backup `ledger`.
+        """
+        return sweep_coins(self._folder, to, None if ledger is None else Path(ledger))
 
     def _read_status(self, key: str) -> bytes:
         status = self._requests.ask("status", {})
@@ -109,7 +162,19 @@ class LedgerClient:
 
 
 def _check_order(amount: int, asset: str, memo: str, team: str | None) -> Order:
-    for name, text in {"asset": asset, "memo": memo, "team": "" if team is None else team}.items():
+    _check_texts(asset=asset, memo=memo, team="" if team is None else team)
+    return Order(checks.integer("amount", amount), asset, memo, team)
+
+
+def _check_texts(**texts: object) -> None:
+    for name, text in texts.items():
         if not isinstance(text, str):
             raise InvalidInput(f"{name} must be text, not {type(text).__name__}")
-    return Order(checks.integer("amount", amount), asset, memo, team)
+
+
+def _read_freshness(reply: Mapping[str, Any]) -> tuple[dict[str, int], list[str]]:
+    """Return the heights and the warnings of a reply, and log the warnings."""
+    warnings = reply.get("warnings", [])
+    for warning in warnings:
+        log.warning("%s", warning)
+    return reply.get("heights", {}), warnings

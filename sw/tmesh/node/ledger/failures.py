@@ -10,7 +10,8 @@ from tmesh.support.errors import InvalidInput, TMeshError
 def describe_failure(error: Exception) -> dict[str, Any]:
     """Return the keys that an error of the ledger has beside `error`."""
     if isinstance(error, Refused):
-        return {"cause": error.cause, "detail": error.detail, "may_commit": error.may_commit}
+        fields = {"cause": error.cause, "detail": error.detail, "may_commit": error.may_commit}
+        return fields if error.id is None else fields | {"id": error.id}
     if isinstance(error, MayStillCommit):
         return {"cause": None, "detail": error.reason, "may_commit": True, "id": error.id}
     return {}
@@ -22,4 +23,4 @@ def parse_failure(reply: Mapping[str, Any]) -> TMeshError:
         return InvalidInput(reply["error"])
     if reply["cause"] is None:
         return MayStillCommit(reply["detail"], reply["id"])
-    return Refused(Cause(reply["cause"]), reply["detail"], reply["may_commit"])
+    return Refused(Cause(reply["cause"]), reply["detail"], reply["may_commit"], reply.get("id"))

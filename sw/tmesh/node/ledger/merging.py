@@ -14,7 +14,7 @@ from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.history import MergedHistory, Progress, merge_certificates
 from tmesh.payments.receipts import HasGeneses
 from tmesh.payments.roster import SwarmRoster
-from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput, TMeshError
+from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import named
 
 #: A node's folder, its file `*.ledger`, or one block's certificate.
@@ -119,16 +119,5 @@ def _find_file(path: Path, roster: SwarmRoster) -> Path:
 
 
 def _read_file(path: Path) -> list[bytes]:
-    # SQLite checks no column's type, so a damaged file can hold any value anywhere.
-    damage = FileError(f"{path}: it is damaged, since a table has unexpected values")
-    try:
-        with contextlib.closing(LedgerFile(path, read_only=True)) as file:
-            logs = {log: length for log, length in file.lengths.items() if log.has_blocks}
-            items = [file.read_item(log, place) for log in logs for place in range(logs[log])]
-    except TMeshError:
-        raise
-    except (TypeError, ValueError):
-        raise damage from None
-    if not all(isinstance(item, bytes) for item in items):
-        raise damage
-    return items
+    with contextlib.closing(LedgerFile(path, read_only=True)) as file:
+        return file.list_certificates()

@@ -1,28 +1,31 @@
 """Sees each call of a node's wallet through: to a commit, or to a failure that is final."""
 
 import asyncio
-import contextlib
-import itertools
-import json
-import secrets
-import weakref
-from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterator
+import dataclasses
 from functools import partial
 
-from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.ledger.call_ids import CallRecords, WalletCall
+from tmesh.node.ledger.planner import Planner
 from tmesh.node.ledger.service import LedgerService
-from tmesh.node.storage.ledger_file import StoredCall
+from tmesh.node.ledger.settler import NotListed
+from tmesh.node.ledger.waits import run_call, run_query
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
-from tmesh.payments.transfers import MAX_ENDS, NEVER, Transfer
-from tmesh.payments.wallet import PaymentOrder, PaymentPlan, Wallet
+from tmesh.payments.wallet import PaymentOrder
 
 #: The most calls that wait at once.
 MAX_CALLS = 2048
 
-#: After these causes, the order is as good as before, and only its transfer may need replacing.
-_BAD_LUCK = (Cause.EXPIRED, Cause.SPENT_INPUT, Cause.RIVAL)
+_BEHIND = "the node has not caught up with its neighbours"
+
+
+@dataclasses.dataclass
+class _Turns:
+    """The running calls with one id. They run in turn, and share a refusal."""
+
+    lock: asyncio.Lock = dataclasses.field(default_factory=asyncio.Lock)
+    callers: int = 0
+    refusal: Refused | None = None
 
 
 class Payer:
@@ -34,174 +37,85 @@ class Payer:
 
     def __init__(self, service: LedgerService, secret: bytes) -> None:
         self._service = service
-        self._keeper = service.keeper
-        self._wallet = Wallet(service.keeper, secret, partial(secrets.randbits, 64))
+        self._records = CallRecords(service.keeper, service.file, secret)
+        self._planner = Planner(service, self._records, secret)
         self._calls = 0
-        #: By a call's id, and by an asset's name.
-        self._locks = weakref.WeakValueDictionary[tuple[str, str], asyncio.Lock]()
-        #: By an asset's name: the amounts of the payments that have no coins yet.
-        self._waiting = defaultdict[str, dict[object, int]](dict)
+        self._turns: dict[str, _Turns] = {}
 
     async def issue(self, order: PaymentOrder, call_id: str) -> Receipt:
         """Create an amount of one of the node's own assets. Raises `Refused`."""
-
-        async def plan(order: PaymentOrder) -> SignedTransfer:
-            return self._wallet.plan_issue(order)
-
-        return await self._complete("issue", order, call_id, plan)
+        return await self._complete(WalletCall(call_id, order, is_issue=True))
 
     async def pay(self, order: PaymentOrder, call_id: str) -> Receipt:
         """Pay, and raise `Refused` otherwise. An empty issuer means the only one that fits."""
-        return await self._complete("pay", order, call_id, self._plan_payment)
+        return await self._complete(WalletCall(call_id, order, is_issue=False))
 
-    async def _complete(
-        self,
-        verb: str,
-        order: PaymentOrder,
-        call_id: str,
-        plan: Callable[[PaymentOrder], Awaitable[SignedTransfer]],
-    ) -> Receipt:
-        request = _describe_request(verb, order)
+    def look_up(self, call_id: str) -> Receipt | None:
+        """Return a call's receipt, or None if it cannot commit. Raises `MayStillCommit`."""
+        if receipt := self._records.find_commit(call_id):
+            return receipt
+        if call_id in self._turns or self._records.is_in_doubt(call_id):
+            raise MayStillCommit("the call has no verdict", call_id)
+        if not self._service.freshness.may_sign():  # its file may have been restored
+            raise MayStillCommit(_BEHIND, call_id)
+        return None
+
+    async def _complete(self, call: WalletCall) -> Receipt:
         if self._calls >= MAX_CALLS:
-            if self._service.file.find_call(call_id) is not None:
-                raise MayStillCommit(f"{self._calls:,} other calls are waiting", call_id)
-            raise Refused(Cause.QUEUE_FULL, f"{self._calls:,} calls are waiting")
-        with self._count_call():
-            async with self._find_lock("id", call_id):
-                stored = self._service.file.find_call(call_id)
-                if stored is not None and stored.request != request:
-                    raise Refused(Cause.ID_REUSED, f"the id is {call_id!r}")
-                receipt = None
-                if stored is not None:
-                    receipt = await self._settle(stored.entry, was_listed=True)
-                while receipt is None:
-                    entry = await plan(order)
-                    self._service.file.write_call(call_id, StoredCall(request, entry))
-                    receipt = await self._settle(entry)
-                    order = order._replace(failures=order.failures + 1)
-                return receipt
-
-    async def _plan_payment(self, order: PaymentOrder) -> SignedTransfer:
-        """Return the payment's transfer. Calls for one asset get their coins in turn."""
-        waiting, ticket = self._waiting[order.asset], object()
-        try:
-            while True:
-                waiting[ticket] = order.amount
-                await asyncio.sleep(0)  # calls that start together then know of each other
-                async with self._find_lock("asset", order.asset):
-                    del waiting[ticket]
-                    plan = await self._await_plan(order)
-                    if plan.payment is not None:
-                        return plan.payment
-                    # They reserve their coins before the next call gets its turn.
-                    merging = asyncio.gather(
-                        *map(self._settle, plan.merges), return_exceptions=True
-                    )
-                for outcome in (outcomes := await merging):
-                    if isinstance(outcome, BaseException):
-                        raise outcome
-                order = order._replace(failures=order.failures + (None in outcomes))
-        finally:
-            waiting.pop(ticket, None)
-
-    async def _await_plan(self, order: PaymentOrder) -> PaymentPlan:
-        """Wait for enough free coins. Give up the turn after a while, as a team may be frozen."""
-        try:
-            plan = self._make_plan(order)
-        except Refused:  # the coins may be on their way
-            await self._service.catch_up()
-            plan = self._make_plan(order)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self._service.patience):
-                while plan == PaymentPlan():
-                    await self._service.await_change()
-                    plan = self._make_plan(order)
-        return plan
-
-    def _make_plan(self, order: PaymentOrder) -> PaymentPlan:
-        amounts = list(itertools.islice(self._waiting[order.asset].values(), MAX_ENDS))
-        return self._wallet.plan_payment(self._find_issuer(order), amounts)
-
-    def _find_issuer(self, order: PaymentOrder) -> PaymentOrder:
-        if order.issuer:
-            return order
-        issuers = self._service.file.list_own_issuers(order.asset)
-        if len(issuers) > 1:
-            raise Refused(Cause.AMBIGUOUS_ASSET, "give the `issuer`, as the balance shows it")
-        if not issuers:
-            raise Refused(Cause.NO_FUNDS, f"it is 0 {order.asset}")
-        return order._replace(issuer=issuers[0])
-
-    async def _settle(self, entry: SignedTransfer, *, was_listed: bool = False) -> Receipt | None:
-        """List a transfer until it commits. Return None if a new one must take its place.
-
-        Raises `Refused` once the transfer has failed for good, for a cause that would recur.
-        """
-        transfer = Transfer.decode(entry.body)
-        if was_listed and self._has_failed(transfer):
-            return None
-        with self._reserve_inputs(transfer):
-            while True:
-                outcome = await self._await_verdict(entry, transfer.team, was_listed)
-                was_listed = True
-                if isinstance(outcome, Receipt):
-                    return outcome
-                if outcome not in _BAD_LUCK:
-                    return await self._cancel(transfer, outcome)
-                if self._has_failed(transfer):
-                    return None
-
-    async def _await_verdict(
-        self, entry: SignedTransfer, team: str, was_listed: bool
-    ) -> Receipt | Cause:
-        try:
-            return await self._service.await_verdict(entry, team)
-        except Refused as refusal:
-            if was_listed:  # others may have it, so it must be cancelled first
-                return refusal.cause
-            raise
-
-    async def _cancel(self, transfer: Transfer, cause: Cause) -> Receipt:
-        """Let a transfer expire, and raise `Refused`. A liar may get it committed meanwhile."""
-        replica = self._keeper.replicas.get(transfer.team)
-        if replica is None or transfer.expiry == NEVER:  # it only moves the node's own coins
-            raise Refused(cause)
-        replica.demand_height(transfer.expiry)
-        self._service.plan_step()
-        while not self._has_failed(transfer):
-            if receipt := self._keeper.find_receipt(transfer.id):
-                return receipt
-            if replica.halted is not None:
-                raise Refused(Cause.HALTED, replica.halted, may_commit=True)
-            await self._service.await_change()
-        raise Refused(cause)
-
-    def _has_failed(self, transfer: Transfer) -> bool:
-        replica = self._keeper.replicas.get(transfer.team)
-        return replica is not None and replica.state.has_failed(transfer)
-
-    def _find_lock(self, kind: str, name: str) -> asyncio.Lock:
-        return self._locks.setdefault((kind, name), asyncio.Lock())
-
-    @contextlib.contextmanager
-    def _reserve_inputs(self, transfer: Transfer) -> Iterator[None]:
-        self._wallet.reserved.update(transfer.inputs)
-        try:
-            yield
-        finally:
-            self._wallet.reserved.difference_update(transfer.inputs)
-            self._service.changes.publish(None)
-
-    @contextlib.contextmanager
-    def _count_call(self) -> Iterator[None]:
+            return await run_query(self._service, partial(self._turn_away, call))
+        turns = self._turns.setdefault(call.id, _Turns())
         self._calls += 1
+        turns.callers += 1
         try:
-            yield
+            return await self._take_turn(call, turns)
         finally:
             self._calls -= 1
+            turns.callers -= 1
+            if not turns.callers:
+                del self._turns[call.id]
 
+    def _turn_away(self, call: WalletCall) -> Receipt:
+        """Answer a call for which there is no room."""
+        try:
+            if self.look_up(call.id) and (receipt := self._records.check_repeat(call)):
+                return receipt
+        except MayStillCommit:
+            raise MayStillCommit(f"{self._calls:,} other calls are waiting", call.id) from None
+        raise Refused(Cause.QUEUE_FULL, f"{self._calls:,} calls are waiting")
 
-def _describe_request(verb: str, order: PaymentOrder) -> str:
-    """Return the arguments of a call as the text that its repetitions must match."""
-    keys = order.issuer.hex(), order.payee.hex()
-    return json.dumps([verb, *keys, order.asset, order.amount, order.memo, order.team])
+    async def _take_turn(self, call: WalletCall, turns: _Turns) -> Receipt:
+        last_refusal = turns.refusal
+        async with turns.lock:
+            # Another try would commit what the call before has just reported as final.
+            if turns.refusal is not None and turns.refusal is not last_refusal:
+                raise turns.refusal
+            try:
+                return await run_call(self._service, partial(self._see_through, call))
+            except Refused as refusal:
+                is_reused = refusal.cause == Cause.ID_REUSED
+                may_commit = refusal.may_commit or (is_reused and turns.callers > 1)
+                call_id = call.id if may_commit else None
+                named = Refused(refusal.cause, refusal.detail, may_commit, call_id)
+                if not is_reused:
+                    turns.refusal = named
+                raise named from None
+
+    async def _see_through(self, call: WalletCall) -> Receipt:
+        file, settler = self._service.file, self._planner.settler
+        call.order = call.order._replace(nonce=self._records.derive_nonce(call.id))
+        receipt = None
+        if (stored := file.find_call(call.id)) is not None:
+            receipt = self._records.check_repeat(call)
+            receipt = receipt or await settler.settle(stored, was_listed=True)
+        while receipt is None:
+            if isinstance(planned := await self._planner.plan(call), Receipt):
+                return planned
+            file.write_call(call.id, planned)
+            try:
+                receipt = await settler.settle(planned)
+            except NotListed as failure:
+                file.write_call(call.id, stored)
+                raise failure.refusal from None
+            stored = planned
+            call.order = call.order._replace(failures=call.order.failures + 1)
+        return receipt

@@ -6,6 +6,7 @@ from typing import Any
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger.failures import describe_failure as describe_failure
 from tmesh.node.ledger.failures import parse_failure as parse_failure
+from tmesh.payments.account import HistoryRow
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause
 from tmesh.payments.state import TransferResult
@@ -86,6 +87,19 @@ def parse_result(fields: Mapping[str, Any]) -> TransferResult:
     if fields["cause"] is None:
         return TransferResult(entry, fields["height"], None, parse_receipt(fields))
     return TransferResult(entry, fields["height"], Cause(fields["cause"]), None)
+
+
+def describe_row(row: HistoryRow) -> dict[str, Any]:
+    """Return a row of a history."""
+    return describe_fields(row._asdict())
+
+
+def parse_row(fields: Mapping[str, Any]) -> HistoryRow:
+    """Invert `describe_row`."""
+    row = {key: fields[key] for key in HistoryRow._fields}
+    for key in ("issuer", "payer", "payee", "id"):
+        row[key] = None if row[key] is None else bytes.fromhex(row[key])
+    return HistoryRow(**row)
 
 
 def parse_bytes(key: str, fields: Mapping[str, Any]) -> bytes:

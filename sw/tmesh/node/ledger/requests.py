@@ -7,6 +7,7 @@ import contextlib
 import math
 import secrets
 from collections.abc import Callable, Generator, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -14,7 +15,7 @@ from tmesh.node.connection import stream_replies
 from tmesh.node.ledger.keys import KeyName, find_key, find_payee
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.refusals import MayStillCommit
-from tmesh.support.errors import InvalidInput, LinkError
+from tmesh.support.errors import InvalidInput, LinkError, TMeshError
 
 #: The seconds beyond a call's timeout in which the node can still say why it is late.
 _GRACE = 2.0
@@ -73,16 +74,35 @@ class LedgerRequests:
         return self.transfer("pay", arguments | {"id": choose_id(call_id)}, timeout)
 
     def list_owned(
-        self, call: Literal["balance", "coins"], owner: KeyName | None
-    ) -> list[dict[str, Any]]:
-        """Return the holdings or the coins of the node, or of another `owner`."""
-        rows: list[dict[str, Any]]
-        rows = self.ask("ledger", {call: self._name_key("owner", owner)})[call]
-        return rows
+        self, call: Literal["balance", "coins"], owner: KeyName | None, asset: str | None = None
+    ) -> dict[str, Any]:
+        """Return the reply with the holdings or the coins of the node, or of another `owner`."""
+        arguments = self._name_key("owner", owner) | ({} if asset is None else {"asset": asset})
+        return self.ask("ledger", {call: arguments})
+
+    def look_up(self, call_id: str) -> dict[str, Any] | None:
+        """Return the commit of a call, or None if it cannot commit. Raises `MayStillCommit`."""
+        reply = self.ask("ledger", {"lookup": {"id": check_id(call_id)}})
+        return None if reply["receipt"] is None else reply
 
     def watch(self) -> Iterator[dict[str, Any]]:
-        """Yield each verdict from now on."""
-        return self._connect("ledger", {"watch": {}}, self._timeout, lambda: None)
+        """Yield each verdict from this call on. An error comes only with the first read."""
+        connect = partial(self._connect, "ledger", {"watch": {"ready": True}}, self._timeout)
+        replies = connect(lambda: None)
+        try:
+            next(replies)
+        except (TMeshError, TimeoutError):  # the node may run by the first read
+            replies = connect(lambda: None)
+        return _skip_ready(replies)
+
+    def follow_history(self, after: str) -> Iterator[dict[str, Any]]:
+        """Yield each row after a cursor, also across the restart for a change of members."""
+        arguments = {"after": after}
+        replies = self._connect("ledger", {"watch": arguments}, self._timeout, lambda: None)
+        with contextlib.closing(replies):
+            for row in replies:
+                arguments["after"] = row["cursor"]
+                yield row
 
     def ask(self, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
         """Return the reply to any command that moves no coins."""
@@ -129,13 +149,21 @@ class LedgerRequests:
 
 def choose_id(call_id: str | None) -> str:
     """Return the id of a call: the given one, or else a new one."""
-    if call_id is None:
-        return secrets.token_hex(12)
+    return secrets.token_hex(12) if call_id is None else check_id(call_id)
+
+
+def check_id(call_id: object) -> str:
+    """Return the id of a call. Raises `InvalidInput` if it cannot be one."""
     if not isinstance(call_id, str) or not 0 < len(call_id) <= _MAX_ID_LENGTH:
         raise InvalidInput(f"id must be text of 1 to {_MAX_ID_LENGTH} characters")
     if not call_id.isprintable():
         raise InvalidInput(f"id: {call_id!a} has a character that cannot be printed")
     return call_id
+
+
+def _skip_ready(replies: Replies) -> Replies:
+    with contextlib.closing(replies):
+        yield from (reply for reply in replies if "ready" not in reply)
 
 
 def _check_timeout(timeout: float) -> float:

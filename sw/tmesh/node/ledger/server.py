@@ -2,10 +2,14 @@
 
 import contextlib
 from collections.abc import AsyncGenerator
+from pathlib import Path
 from typing import Any
 
 from tmesh.node.ledger import plain
 from tmesh.node.ledger.calls import Ledger
+from tmesh.node.ledger.listings import Listing
+from tmesh.payments.account import HistoryRow
+from tmesh.payments.receipts import Receipt
 from tmesh.support.errors import InvalidInput
 
 _ORDER_OPTIONS = ("memo", "team", "id", "timeout")
@@ -14,11 +18,15 @@ _ORDER_OPTIONS = ("memo", "team", "id", "timeout")
 _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "issue": (("amount", "asset"), ("to", *_ORDER_OPTIONS)),
     "pay": (("amount", "asset", "to"), ("issuer", *_ORDER_OPTIONS)),
-    "balance": ((), ("owner",)),
+    "lookup": (("id",), ()),
+    "balance": ((), ("owner", "asset")),
     "coins": ((), ("owner",)),
     "submit": (("body",), ("proofs", "timeout")),
     "receipt": (("id",), ()),
-    "watch": ((), ()),
+    "deposit": (("receipt",), ()),
+    "history": ((), ("after", "limit")),
+    "watch": ((), ("after", "ready")),
+    "backup": (("file",), ()),
 }
 
 
@@ -30,22 +38,62 @@ async def answer_call(ledger: Ledger, call: object) -> AsyncGenerator[dict[str, 
             yield plain.describe_receipt(await ledger.issue(**arguments))
         case "pay":
             yield plain.describe_receipt(await ledger.pay(**arguments))
+        case "lookup":
+            yield _describe_known(await ledger.lookup(**arguments))
         case "balance":
             holdings = await ledger.balance(**arguments)
-            yield {"balance": [plain.describe_fields(holding._asdict()) for holding in holdings]}
+            rows = [plain.describe_fields(holding._asdict()) for holding in holdings]
+            yield {"balance": rows, **_describe_freshness(holdings)}
         case "coins":
-            yield {"coins": list(map(plain.describe_coin, await ledger.coins(**arguments)))}
+            coins = await ledger.coins(**arguments)
+            yield {"coins": list(map(plain.describe_coin, coins)), **_describe_freshness(coins)}
+        case "history":
+            page = await ledger.history(**arguments)
+            rows = list(map(plain.describe_row, page))
+            yield {"history": rows, "cursor": page.cursor, **_describe_freshness(page)}
         case "submit":
             transfer = plain.parse_transfer(arguments)
             receipt = await ledger.submit(transfer, timeout=arguments.get("timeout"))
             yield plain.describe_receipt(receipt)
         case "receipt":
-            known = ledger.receipt(plain.parse_bytes("id", arguments))
-            yield {"receipt": None} if known is None else plain.describe_receipt(known)
+            yield _describe_known(ledger.receipt(plain.parse_bytes("id", arguments)))
+        case "deposit":
+            receipt = Receipt.decode(plain.parse_bytes("receipt", arguments))
+            await ledger.deposit(receipt)
+            yield plain.describe_receipt(receipt)
+        case "backup":
+            if not (isinstance(arguments["file"], str) and Path(arguments["file"]).is_absolute()):
+                raise InvalidInput("file: it must be an absolute path")
+            await ledger.backup(arguments["file"])
+            yield {}
         case "watch":
-            async with contextlib.aclosing(ledger.watch()) as results:
-                async for result in results:
-                    yield plain.describe_result(result)
+            async with contextlib.aclosing(_watch(ledger, **arguments)) as replies:
+                async for reply in replies:
+                    yield reply
+
+
+async def _watch(
+    ledger: Ledger, after: str | None = None, ready: object = False
+) -> AsyncGenerator[dict[str, Any], None]:
+    if not isinstance(ready, bool):
+        raise InvalidInput("ready: it must be true or false")
+    async with contextlib.aclosing(ledger.watch(after)) as events:
+        if ready:
+            yield {"ready": True}
+        async for event in events:
+            if isinstance(event, HistoryRow):
+                yield plain.describe_row(event)
+            else:
+                yield plain.describe_result(event)
+
+
+def _describe_known(receipt: Receipt | None) -> dict[str, Any]:
+    return {"receipt": None} if receipt is None else plain.describe_receipt(receipt)
+
+
+def _describe_freshness(listing: Listing[Any]) -> dict[str, Any]:
+    warnings = {"warnings": listing.warnings} if listing.warnings else {}
+    return {"heights": listing.heights, **warnings}
 
 
 def _check_call(call: object) -> tuple[str, dict[str, Any]]:

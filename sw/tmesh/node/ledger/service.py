@@ -3,8 +3,8 @@
 import asyncio
 import contextlib
 import logging
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -18,20 +18,28 @@ from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.transactions.stages import VERDICTS
-from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
+from tmesh.node.ledger.events import LedgerEvents
+from tmesh.node.ledger.freshness import Freshness, Surroundings
 from tmesh.node.ledger.judge import JudgeCallback, JudgeRunner
 from tmesh.node.ledger.tally import MemberTally
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments.keeper import BeliefsWanted, Keeper, ReceiptArrived, SlotApplied, TeamCaptured
-from tmesh.payments.receipts import Receipt
-from tmesh.payments.refusals import Cause
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.notices import (
+    BeliefsWanted,
+    Rebuilding,
+    ReceiptArrived,
+    SlotApplied,
+    TeamCaptured,
+)
 from tmesh.payments.replica import believe_by_default
 from tmesh.payments.roster import SwarmRoster, find_team
 from tmesh.payments.state import TransferResult
-from tmesh.payments.store import LogId
+from tmesh.payments.store import DamagedState
+from tmesh.support.errors import FileError
 
 log = logging.getLogger("tmesh.node")
+
 
 #: The turns of the event loop before each step. The agent's last votes leave meanwhile, and the
 #: callers that a block has woken can submit in time for the next one.
@@ -58,15 +66,16 @@ class LedgerPorts(NamedTuple):
 class LedgerService:
     """The ledgers of the node in `home`. Its file closes with `stack`.
 
-    Attributes
-    ----------
-    results
-        Publishes each verdict: for everybody, and also under the id of its transfer.
-    changes
-        Publishes None whenever coins or heights may have changed.
+    The users' calls hear of its work through `events`.
     """
 
-    def __init__(self, home: Home, stack: contextlib.AsyncExitStack, ports: LedgerPorts) -> None:
+    def __init__(
+        self,
+        home: Home,
+        stack: contextlib.AsyncExitStack,
+        ports: LedgerPorts,
+        surroundings: Surroundings,
+    ) -> None:
         assert home.swarm.sections is not None
         self._rules = home.swarm.sections
         #: The seconds after which a call stops to expect a block.
@@ -83,8 +92,9 @@ class LedgerService:
             follows_all=None if follow is None else follow == "all",
             signer=home.swarm.genesis.find_signer(home.secret),
         )
-        self.results = Feed[TransferResult](ports.stopped)
-        self.changes = Feed[None](ports.stopped)
+        self.events = LedgerEvents(self.keeper, ports.stopped)
+        self.freshness = Freshness(self.keeper, surroundings)
+        self._has_started = False
         self._agent: SectionAgent | None = None
         self._mandate: Mandate | None = None
         self._judge: JudgeRunner | None = None
@@ -92,10 +102,12 @@ class LedgerService:
         self._is_step_planned = False
         self._is_announcing = False
         self._verdicts = Counter[str]()
-        self._tallies = {team: MemberTally() for team in self.keeper.replicas}
+        self._tallies = defaultdict[str, MemberTally](MemberTally)
         #: The reports that the agent held in each final slot, until that is applied.
         self._reports: dict[Slot, Mapping[int, bytes]] = {}
-        ports.stopped.add_done_callback(lambda _: [task.cancel() for task in self._judging])
+        ports.stopped.add_done_callback(lambda _: self._cancel_judging())
+        self._scrub = self.file.scrub()
+        self._check_file()
 
     @property
     def has_stopped(self) -> bool:
@@ -125,7 +137,7 @@ class LedgerService:
             slot.id
             for slot in slots
             if (team := find_team(slot)) is not None
-            and slot.number < self.file.open_team(team).count_applied()
+            and slot.number < self.file.open_team(team).count_reached()
         ]
 
     def plan_step(self) -> None:
@@ -141,21 +153,35 @@ class LedgerService:
 
     def start_period(self) -> None:
         """Send the heartbeat, and repeat all requests that may have been lost."""
-        self._send(self.keeper.start_period())
+        if not self._has_started:
+            self._has_started = True
+            self._loop.call_later(self.patience, self._end_start)
+        with self.guard_file():
+            self._send(self.keeper.start_period())
+            if not self.keeper.is_rebuilding:
+                next(self._scrub, None)
+        self._send(self.freshness.build_probes())
+        self.events.note_change()
         self.plan_step()
 
-    def greet(self, stations: Iterable[int]) -> None:
-        """Send a heartbeat to neighbours that have just come into range."""
-        if heartbeat := self.keeper.logs.build_heartbeat():
-            self._send(Send(station, heartbeat) for station in stations)
+    def greet(self, stations: Collection[int]) -> None:
+        """Send a heartbeat to neighbours that have just come into range, and ask for theirs."""
+        for station in stations:
+            self.keeper.logs.forget_claims(station)
+        with self.guard_file():
+            if heartbeat := self.keeper.logs.build_heartbeat():
+                self._send(Send(station, heartbeat) for station in stations)
+        self._send(probe for probe in self.freshness.build_probes() if probe.to in stations)
 
     def receive(self, station: int, message: bytes) -> Iterator[None]:
         """Handle a neighbour's message in steps. Raises `InvalidInput` for a malformed one."""
         try:
-            for reply in self.keeper.receive(message, station):
-                self._send([] if reply is None else [reply])
-                yield
+            with self.guard_file():
+                for reply in self.keeper.receive(message, station):
+                    self._send([] if reply is None else [reply])
+                    yield
         finally:
+            self.events.note_message()
             self.plan_step()
 
     def describe(self) -> dict[str, Any]:
@@ -185,53 +211,63 @@ class LedgerService:
             "judge_failures": 0 if self._judge is None else self._judge.failures,
         }
 
-    # The users' calls
+    # Repairs
 
-    async def await_verdict(self, entry: SignedTransfer, team: str) -> Receipt | Cause:
-        """List an entry, and return its receipt or the cause of its failure.
-
-        Raises `Refused` if the node cannot list it, and `LinkError` if the node stops.
-        """
-        transfer_id = entry.id
-        if receipt := self.keeper.find_receipt(transfer_id):
-            return receipt
-        with self.results.subscribe(transfer_id) as results:
-            self._send(self.keeper.submit(entry, team))
-            self.plan_step()
+    @contextlib.contextmanager
+    def guard_file(self) -> Iterator[None]:
+        """End a `with` block at damaged state, and start a rebuild. Other damage stops the node."""
+        try:
             try:
-                # A liar may list the same transfer with false proofs.
-                while (result := await results.get()).receipt is None and result.entry != entry:
-                    pass
-            finally:
-                if self.results.count_subscribers(transfer_id) == 1:
-                    self.keeper.withdraw(entry, team)
-        outcome = result.receipt or self.keeper.find_receipt(transfer_id) or result.cause
-        assert outcome is not None
-        return outcome
+                yield
+            except DamagedState as damage:
+                if self.keeper.is_rebuilding:  # the disk or the memory keeps failing
+                    raise
+                self.keeper.start_rebuild(str(damage))
+                self.plan_step()
+        except FileError as error:
+            self._ports.run(partial(_raise, error))
+            raise
 
-    async def await_change(self) -> None:
-        """Wait until coins or heights may have changed. Raises `LinkError` if the node stops."""
-        with self.changes.subscribe() as changes:
-            await changes.get()
+    def _check_file(self) -> None:
+        """Finish a migration or a rebuild before the first answer, and begin the scrub."""
+        if self.file.damage is not None:
+            _warn_of_rebuild(self.file.damage)
+        self.keeper.finish_rebuild()
+        try:
+            next(self._scrub, None)
+        except DamagedState as damage:
+            self.keeper.start_rebuild(str(damage))
+            self.keeper.finish_rebuild()
 
-    async def catch_up(self) -> None:
-        """Wait briefly for the blocks that are being decided, or that over f neighbours have.
+    def _note_rebuild(self, reason: str) -> None:
+        if reason:
+            _warn_of_rebuild(reason)
+            self._scrub = self.file.scrub()
+            self._cancel_judging()
+            self.events.recall_entries()
+        self.events.note_change()
+        self.plan_step()
 
-        A payee that asks right after its payer's call would otherwise often miss the payment.
-        """
-        targets = {team: self._find_target(team) for team in self.keeper.teams}
-        replicas = self.keeper.replicas
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(self.patience):
-                while any(replicas[team].state.slot.number < end for team, end in targets.items()):
-                    await self.await_change()
+    # For the users' calls
 
-    def _find_target(self, team: str) -> int:
-        state, faults = self.keeper.replicas[team].state, self.keeper.roster.teams[team].faults
-        claims = sorted(self.keeper.logs.list_lengths(LogId(team, team)), reverse=True)
+    @property
+    def is_judging(self) -> bool:
+        """Whether a block waits for the node's judge."""
+        return bool(self._judging)
+
+    def submit(self, entry: SignedTransfer, team: str) -> None:
+        """Have the ledger of `team` judge an entry. Raises `Refused` if the node cannot."""
+        if forwarded := self.keeper.submit(entry, team):
+            self.file.commit()  # a wallet's call must be on disk before its transfer leaves
+            self._send(forwarded)
+        self.plan_step()
+
+    def count_running(self, team: str) -> int:
+        """Count a ledger's slots, with those that are certified or that are being decided."""
+        state = self.keeper.replicas[team].state
         is_open = self._agent is not None and state.slot.id in self._agent.instances
         running = state.slot.number + (is_open or bool(state.waiting))
-        return max(running, state.store.count_certified(), *claims[faults : faults + 1])
+        return max(running, state.store.count_certified())
 
     # Effects
 
@@ -240,7 +276,10 @@ class LedgerService:
             self._loop.call_soon(self._wait_turns, turns - 1)
         else:
             self._is_step_planned = False
-            self._ports.run(self._step)
+            self._run_guarded(self._step)
+
+    def _run_guarded(self, work: Callable[[], None]) -> None:
+        self._ports.run(self.guard_file()(work))
 
     def _step(self) -> None:
         for effect in self.keeper.advance(self._agent, self._mandate):
@@ -250,15 +289,18 @@ class LedgerService:
                 case SlotApplied(slot, results):
                     self._ports.release([slot.id])
                     self._count_slot(slot, results)
-                    self._publish(results)
+                    self.events.publish_slot(slot, results)
                     self.plan_step()
                 case ReceiptArrived(receipt):
-                    self._publish_receipt(receipt)
+                    self.events.publish_receipt(receipt)
+                case Rebuilding(reason):
+                    self._note_rebuild(reason)
                 case TeamCaptured(team, reason):
                     log.error("the ledger of %s: %s", name_team(team), reason)
-                    self._refuse_waiters(team)
+                    self.events.note_capture(team)
                 case _:
                     self._ports.act([effect])
+        self.events.refuse_forwarded()
         if self.keeper.logs.has_news and len(self.keeper.roster.teams) > 1:
             self._plan_announcement()
 
@@ -267,7 +309,7 @@ class LedgerService:
         assert team is not None
         self._verdicts.update(result.verdict for result in results)
         reports, state = self._reports.pop(slot, {}), keeper.replicas[team].state
-        if not state.voids:
+        if not state.voids and state.slot.number == slot.number + 1:
             readings = dict(zip(reports, keeper.read_reports(reports), strict=True))
             listed, find_signer = state.agenda.entries, keeper.forwarder.find_signer
             self._tallies[team].count_block(results, listed, readings, find_signer)
@@ -275,7 +317,7 @@ class LedgerService:
     def _collect_beliefs(self, wanted: BeliefsWanted) -> None:
         async def ask(judge: JudgeRunner) -> None:
             beliefs = await judge.collect_beliefs(wanted.transfers)
-            self._ports.run(partial(self._report, wanted.slot, beliefs))
+            self._run_guarded(partial(self._report, wanted.slot, beliefs))
 
         if self._judge is None or not wanted.transfers:
             self._report(wanted.slot, list(map(believe_by_default, wanted.transfers)))
@@ -284,34 +326,17 @@ class LedgerService:
             self._judging.add(task)
             task.add_done_callback(self._judging.remove)
 
+    def _cancel_judging(self) -> None:
+        for task in self._judging:
+            task.cancel()
+
     def _report(self, slot: Slot, beliefs: list[float]) -> None:
         assert self._agent is not None
         self._ports.act(self.keeper.report(self._agent, slot, beliefs))
 
-    def _publish(self, results: Iterable[TransferResult]) -> None:
-        for result in results:
-            self.results.publish(result)
-            self.results.publish(result, result.entry.id)
-        self.changes.publish(None)
-
-    def _publish_receipt(self, receipt: Receipt) -> None:
-        """Tell of another team's commit. Watchers get it if it pays into the node's teams."""
-        result = TransferResult(SignedTransfer(receipt.body, b""), receipt.height, None, receipt)
-        transfer = receipt.transfer
-        is_incoming = any(output.team in self.keeper.teams for output in transfer.outputs)
-        if is_incoming and transfer.team not in self.keeper.replicas:
-            self.results.publish(result)
-        self.results.publish(result, receipt.id)
-        self.changes.publish(None)
-
-    def _refuse_waiters(self, team: str) -> None:
-        """End the calls that wait for a ledger which has just halted."""
-        replica = self.keeper.replicas.get(team)
-        if replica is not None and replica.halted is not None:
-            for entry in [*replica.queue, *replica.state.waiting]:
-                result = TransferResult(entry, replica.state.tip.height, Cause.HALTED, None)
-                self.results.publish(result, entry.id)
-            self.changes.publish(None)
+    def _end_start(self) -> None:
+        self.freshness.is_late = True
+        self.events.note_change()
 
     def _plan_announcement(self) -> None:
         def announce() -> None:
@@ -320,7 +345,7 @@ class LedgerService:
 
         if not self._is_announcing:
             self._is_announcing = True
-            self._loop.call_later(self._rules.beat, self._ports.run, announce)
+            self._loop.call_later(self._rules.beat, self._run_guarded, announce)
 
     def _send(self, messages: Iterable[Send | Broadcast]) -> None:
         for message in messages:
@@ -328,3 +353,11 @@ class LedgerService:
                 self._ports.send(message.to, message.message)
             else:
                 self._ports.send(None, message.frame)
+
+
+def _warn_of_rebuild(reason: str) -> None:
+    log.warning("%s; the node rebuilds its ledger's file from the blocks in it", reason)
+
+
+def _raise(error: Exception) -> None:
+    raise error

@@ -1,45 +1,24 @@
 """A node's ledgers in an SQLite file: the blocks and receipts, the state, and the wallet."""
 
 import contextlib
+import json
 import sqlite3
+import time
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.node.storage.archive import OPENING_PATIENCE
-from tmesh.payments.store import BlockChanges, LogId
-from tmesh.payments.transfers import Coin, Output
-from tmesh.support.errors import FileError, UnknownVersion
-
-VERSION = 1
-
-_OUTPUT_COLUMNS = "issuer, asset, amount, owner, team"
-_OUTPUT_TABLE = (
-    "(id BLOB PRIMARY KEY, issuer BLOB, asset TEXT, amount INTEGER, owner BLOB, team TEXT) "
-    "WITHOUT ROWID"
-)
-
-_SCHEMA = f"""
-BEGIN;
-CREATE TABLE logs (id INTEGER PRIMARY KEY, source TEXT, target TEXT, length INTEGER, slots INTEGER);
-CREATE TABLE items (
-    log INTEGER, position INTEGER, key BLOB, checksum BLOB, bytes BLOB,
-    UNIQUE (log, position), UNIQUE (key, log)
-);
-CREATE TABLE slots (
-    team TEXT, number INTEGER, is_backed INTEGER, PRIMARY KEY (team, number)
-) WITHOUT ROWID;
-CREATE TABLE commits (id BLOB PRIMARY KEY, team TEXT, slot INTEGER, place INTEGER) WITHOUT ROWID;
-CREATE TABLE imports (id BLOB PRIMARY KEY, team TEXT) WITHOUT ROWID;
-CREATE TABLE outputs {_OUTPUT_TABLE};
-CREATE TABLE wallet {_OUTPUT_TABLE};
-CREATE INDEX wallet_by_amount ON wallet (owner, issuer, asset, amount);
-CREATE TABLE calls (id TEXT PRIMARY KEY, request TEXT, body BLOB, proofs BLOB);
-PRAGMA user_version = {VERSION};
-COMMIT;
-"""
+from tmesh.fusion.encoding import DIGEST_BYTES
+from tmesh.node.storage import ledger_schema as schema
+from tmesh.node.storage.checked_tables import Row
+from tmesh.node.storage.ledger_schema import VERSION
+from tmesh.node.storage.wallet_tables import WalletTables
+from tmesh.payments.receipts import is_receipt
+from tmesh.payments.store import BlockChanges, DamagedState, LogId, SlotCounts
+from tmesh.payments.transfers import Output, Transfer
+from tmesh.support.errors import FileError, InvalidInput, UnknownVersion
+from tmesh.support.files import replacing
 
 _NUMBER_BYTES = 4
 
@@ -51,87 +30,82 @@ _RECENT_OUTPUTS = 4096
 _LOG_PAGES = 8192
 
 
-class StoredCall(NamedTuple):
-    """The arguments of a call of the wallet, and the last transfer that was signed for it."""
-
-    request: str
-    entry: SignedTransfer
-
-
-class LedgerFile:
+class LedgerFile(WalletTables):
     """The `tmesh.payments.store.LedgerStore` of the member with the public key `owner`.
 
     A `path` of None keeps all in memory. With `read_only`, another program may run the node
-    meanwhile. All calls raise `FileError` if the file cannot be used.
+    meanwhile. Otherwise a file of version 1 is migrated, which the first `commit` makes durable.
+
+    The attribute `damage` says why opening the file has started a rebuild, or is None.
     """
 
     def __init__(self, path: Path | None, owner: bytes = b"", *, read_only: bool = False) -> None:
-        self.owner = owner
+        super().__init__(path, owner, read_only=read_only)
         self.lengths: dict[LogId, int] = {}
-        self._path = path
-        self._has_written = False
-        self._failure: str | None = None
+        self.counts: dict[str, SlotCounts] = {}
+        self.damage: str | None = None
         self._log_ids: dict[LogId, int] = {}
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
         self._recent = OrderedDict[bytes, Output]()
-        address = ":memory:" if path is None else path.absolute().as_uri()
         with self._translate_errors(), contextlib.ExitStack() as stack:
-            mode = "?mode=ro" if read_only else ""
-            self._file = sqlite3.connect(
-                address + mode, timeout=OPENING_PATIENCE, isolation_level=None, uri=True
-            )
-            stack.callback(self._file.close)
-            self._prepare(read_only)
-            # Outside a transaction, each query would lock the file, which takes longer than itself.
-            self._file.execute("BEGIN")
-            for log_id, source, target, length, slots in self._file.execute("SELECT * FROM logs"):
-                log = LogId(source, target)
-                self._log_ids[log], self.lengths[log] = log_id, length
-                if log.has_blocks:
-                    self._certified[source] = slots
+            stack.callback(self.close)
+            ((version,),) = self._query("PRAGMA user_version")
+            if not 0 <= version <= VERSION:
+                raise UnknownVersion.of(f"{path}: ledger", version)
+            if read_only:
+                self._open_for_reading(version)
+            else:
+                self._open_for_writing(version)
             stack.pop_all()
 
     def open_team(self, team: str) -> "_TeamTables":
         """Return the part that belongs to one team's ledger."""
         return _TeamTables(self, team)
 
-    def commit(self) -> None:
-        """Make all writes since the last call durable, all or nothing."""
-        if self._has_written:
-            with self._guard_write():
-                self._file.execute("COMMIT")
-                self._file.execute("BEGIN")
-            self._has_written = False
+    def write_counts(self, team: str, counts: SlotCounts) -> None:
+        """Store a team's counts of slots."""
+        self._write_rows(schema.COUNTS, [(team, *counts)], "REPLACE")
+        self.counts[team] = counts
 
     def count_start(self) -> int:
         """Return a number that exceeds all earlier results, once it is committed."""
-        # Files of 0.12.0 lack this table, and that release ignores it.
-        with self._guard_write():
-            self._file.execute("CREATE TABLE IF NOT EXISTS starts (number INTEGER PRIMARY KEY)")
-        self._write("INSERT INTO starts DEFAULT VALUES", [()])
-        return self._find_row("SELECT max(number) FROM starts")[0]
+        # With the time as a floor, the number still grows after the file was lost or restored.
+        floor = 0 if self._path is None else int(time.time())
+        starts = max(self._read_node()[1] + 1, floor)
+        self._write_rows(schema.NODE, [(0, self.owner, starts)], "REPLACE")
+        return starts
 
-    def close(self) -> None:
-        """Close the file, and drop the writes since the last `commit`."""
-        self._file.close()
+    def save_copy(self, target: Path) -> None:
+        """Write the file's committed state into one new file, which needs no `-wal` beside it."""
+        with replacing(target) as new:
+            new.touch(0o600)
+            try:
+                with contextlib.closing(sqlite3.connect(new)) as copy:
+                    self._file.backup(copy)
+                    copy.execute("PRAGMA journal_mode = DELETE")
+            except sqlite3.Error as error:
+                raise FileError(f"{target}: {error}") from None
 
     # Logs
 
     def read_item(self, log: LogId, position: int) -> bytes:
         """Return the item at a position of a log."""
-        query = "SELECT bytes FROM items WHERE log = ? AND position = ?"
-        return self._find_required(query, self._log_ids[log], position)
+        return self._read_item("log = ? AND position = ?", self._log_ids[log], position)[-1]
 
     def read_checksum(self, log: LogId, length: int) -> bytes:
         """Return the checksum of a log's first `length` items."""
-        query = "SELECT checksum FROM items WHERE log = ? AND position = ?"
-        return self._find_required(query, self._log_ids[log], length - 1)
+        # A damaged one only costs some fetching, until the scrub finds it.
+        query = "SELECT CAST(checksum AS BLOB) FROM items WHERE log = ? AND position = ?"
+        for (checksum,) in self._query(query, self._log_ids[log], length - 1):
+            if checksum is not None:
+                return checksum[:DIGEST_BYTES]
+        raise self._describe_damage(schema.ITEMS)
 
     def has_item(self, log: LogId, key: bytes) -> bool:
         """Tell whether a log has an item with this key."""
         query = "SELECT 1 FROM items WHERE key = ? AND log = ?"
-        return self._find_row(query, key, self._log_ids.get(log)) is not None
+        return bool(list(self._query(query, key, self._log_ids.get(log))))
 
     def append_item(self, log: LogId, key: bytes, item: bytes, checksum: bytes) -> None:
         """Append an item to a log."""
@@ -143,123 +117,155 @@ class LedgerFile:
             slots = self._certified[log.source] = max(
                 self._certified.get(log.source, 0), number + 1
             )
-        self._write(
-            "INSERT INTO items VALUES (?, ?, ?, ?, ?)", [(log_id, position, key, checksum, item)]
-        )
-        self._write(
-            "REPLACE INTO logs VALUES (?, ?, ?, ?, ?)", [(log_id, *log, position + 1, slots)]
-        )
+        self._write_rows(schema.ITEMS, [(log_id, position, key, checksum, item)])
+        self._write_rows(schema.LOGS, [(log_id, *log, position + 1, slots)], "REPLACE")
         self.lengths[log] = position + 1
 
     def find_receipt(self, transfer_id: bytes) -> bytes | None:
         """Return a transfer's encoded receipt, if any log has it."""
-        row = self._find_row("SELECT bytes FROM items WHERE key = ?", transfer_id)
-        return None if row is None else row[0]
+        row = self._find_row(schema.ITEMS, "key = ?", transfer_id)
+        return None if row is None else row[-1]
 
-    # The wallet
-
-    def add_coins(self, coins: Iterable[Coin]) -> None:
-        """Put outputs into the wallet."""
-        rows = [(coin.id, *coin.output) for coin in coins]
-        self._write("INSERT OR IGNORE INTO wallet VALUES (?, ?, ?, ?, ?, ?)", rows)
-
-    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> None:
-        """Take these outputs out of the wallet, if `team` keeps them."""
-        rows = [(output_id, team) for output_id in output_ids]
-        self._write("DELETE FROM wallet WHERE id = ? AND team = ?", rows)
-
-    def list_own_coins(self, issuer: bytes, asset: str) -> Iterator[Coin]:
-        """Yield the owner's coins of one asset, the largest first."""
-        condition = "owner = ? AND issuer = ? AND asset = ? ORDER BY amount DESC"
-        return self._list_coins("wallet", condition, self.owner, issuer, asset)
-
-    def list_own_issuers(self, asset: str) -> list[bytes]:
-        """List the issuers of the owner's coins with an asset's name."""
-        query = "SELECT DISTINCT issuer FROM wallet WHERE owner = ? AND asset = ?"
-        with self._translate_errors():
-            return [issuer for (issuer,) in self._file.execute(query, (self.owner, asset))]
-
-    def has_own_coins(self, team: str) -> bool:
-        """Tell whether a team keeps any of the owner's coins."""
-        query = "SELECT 1 FROM wallet WHERE owner = ? AND team = ? LIMIT 1"
-        return self._find_row(query, self.owner, team) is not None
-
-    def list_coins(self, owner: bytes) -> list[Coin]:
-        """List the known unspent outputs of any key. For another's key, that reads all outputs."""
-        tables = ["wallet"] if owner == self.owner else ["wallet", "outputs"]
-        coins = {coin for table in tables for coin in self._list_coins(table, "owner = ?", owner)}
-        return sorted(coins)
-
-    def find_call(self, call_id: str) -> StoredCall | None:
-        """Return the call with this id, if there was one."""
-        row = self._find_row("SELECT request, body, proofs FROM calls WHERE id = ?", call_id)
-        return None if row is None else StoredCall(row[0], SignedTransfer(*row[1:]))
-
-    def write_call(self, call_id: str, call: StoredCall) -> None:
-        """Store a call, in place of any with this id."""
-        self._write(
-            "REPLACE INTO calls VALUES (?, ?, ?, ?)", [(call_id, call.request, *call.entry)]
+    def complete_id(self, start: bytes) -> list[bytes]:
+        """List up to two ids of known commits that begin with the bytes `start`."""
+        query = (
+            "SELECT id FROM commits WHERE id BETWEEN ?1 AND ?2 UNION "
+            "SELECT key FROM items WHERE key BETWEEN ?1 AND ?2 AND length(key) = ?3 LIMIT 2"
         )
+        end = start.ljust(DIGEST_BYTES, b"\xff")
+        return [transfer_id for (transfer_id,) in self._query(query, start, end, DIGEST_BYTES)]
 
-    # SQLite
+    def list_certificates(self) -> list[bytes]:
+        """List all stored certificates unchecked, for a reader that verifies their signatures."""
+        tables = ("items", "spares") if self._has_checksums else ("items",)
+        items = [item for table in tables for (item,) in self._query(f"SELECT bytes FROM {table}")]
+        # SQLite checks no column's type, so a damaged file can hold any value anywhere.
+        if not all(isinstance(item, bytes) for item in items):
+            raise self._describe_damage(schema.ITEMS)
+        return [item for item in items if not is_receipt(item)]
 
-    def _prepare(self, read_only: bool) -> None:
-        version = self._file.execute("PRAGMA user_version").fetchone()[0]
-        if version not in (0, VERSION):
-            raise UnknownVersion.of(f"{self._path}: ledger", version)
-        if read_only:
-            if version == 0:
-                raise FileError(f"{self._path}: it holds no ledger")
-            return
+    def _read_item(self, condition: str, *values: object) -> Row:
+        if (row := self._find_row(schema.ITEMS, condition, *values)) is None:
+            raise self._describe_damage(schema.ITEMS)
+        return row
+
+    # Repairs
+
+    def scrub(self) -> Iterator[None]:
+        """Check each row of the file, and yield between short steps."""
+        return self._scrub_tables(schema.TABLES)
+
+    def set_items_aside(self) -> None:
+        """Turn all items into spares, and delete all that was derived from them."""
+        self._write("INSERT INTO spares (bytes) SELECT bytes FROM items ORDER BY rowid")
+        for table in schema.REBUILT:
+            self._write(f"DELETE FROM {table.name}")
+        self._cut_history()
+        for cache in (self.lengths, self._log_ids, self._certified, self._recent):
+            cache.clear()
+
+    def find_spare(self, after: int) -> tuple[int, bytes] | None:
+        """Return the first spare whose number exceeds `after`, with that number."""
+        query = (
+            "SELECT number, CAST(ifnull(bytes, '') AS BLOB) FROM spares WHERE number > ? "
+            "ORDER BY number LIMIT 1"
+        )
+        rows = list(self._query(query, after))
+        return rows[0] if rows else None
+
+    def drop_spare(self, number: int) -> None:
+        """Delete a spare."""
+        self._write("DELETE FROM spares WHERE number = ?", [(number,)])
+
+    # Opening
+
+    def _open_for_reading(self, version: int) -> None:
+        if version == 0:
+            raise FileError(f"{self._path}: it holds no ledger")
+        self._has_checksums = version == VERSION
+        self._file.execute("BEGIN")
+        with contextlib.suppress(FileError, TypeError, ValueError):  # the merge needs neither
+            self._load_logs()
+            if self._has_checksums:
+                self._load_counts()
+
+    def _open_for_writing(self, version: int) -> None:
         if self._path is not None:
             self._path.chmod(0o600)
         self._file.execute("PRAGMA journal_mode = WAL")
         self._file.execute("PRAGMA synchronous = FULL")
         self._file.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
+        # Outside a transaction, each query would lock the file, which takes longer than itself.
+        self._file.execute("BEGIN")
         if version == 0:
-            self._file.executescript(_SCHEMA)
-
-    def _find_row(self, query: str, *values: object) -> Any:
-        try:  # a context manager would double the time of this hot path
-            return self._file.execute(query, values).fetchone()
-        except sqlite3.Error as error:
-            raise FileError(f"{self._path}: {error}") from None
-
-    def _find_required(self, query: str, *values: object) -> bytes:
-        row = self._find_row(query, *values)
-        if row is None:
-            raise FileError(f"{self._path}: it is damaged, since an item of a log is missing")
-        return row[0]
-
-    def _list_coins(self, table: str, condition: str, *values: object) -> Iterator[Coin]:
-        query = f"SELECT id, {_OUTPUT_COLUMNS} FROM {table} WHERE {condition}"
-        with self._translate_errors():
-            for output_id, *fields in self._file.execute(query, values):
-                yield Coin(output_id, Output(*fields))
-
-    def _write(self, statement: str, rows: Sequence[Sequence[object]]) -> None:
-        if rows:
-            self._has_written = True
-            with self._guard_write():
-                self._file.executemany(statement, rows)
-
-    @contextlib.contextmanager
-    def _guard_write(self) -> Iterator[None]:
-        """Refuse all writes after a failed one, since SQLite may have undone their transaction."""
-        if self._failure is not None:
-            raise FileError(self._failure)
+            self._create_tables()
+            self.commit()
+        elif version == 1:
+            self._migrate()
+        self._load_counts()
         try:
-            yield
-        except sqlite3.Error as error:
-            self._failure = f"{self._path}: {error}"
-            raise FileError(self._failure) from None
+            self._take_ownership()
+            self._load_logs()
+        except DamagedState as error:
+            self.damage = str(error)
+            self.set_items_aside()
 
-    @contextlib.contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except sqlite3.Error as error:
-            raise FileError(f"{self._path}: {error}") from None
+    def _create_tables(self) -> None:
+        for statement in schema.STATEMENTS:
+            self._write(statement)
+        self._write_rows(schema.NODE, [(0, self.owner, 0)])
+
+    def _migrate(self) -> None:
+        """Keep the calls and the counts of slots. A rebuild then derives all else again."""
+        counts = list(self._query("SELECT team, count(*), 0 FROM slots GROUP BY team"))
+        for table in ("logs", "slots", "commits", "imports", "outputs", "wallet", "starts"):
+            self._write(f"DROP TABLE IF EXISTS {table}")
+        for table in ("items", "calls"):
+            self._write(f"ALTER TABLE {table} RENAME TO old_{table}")
+        self._create_tables()
+        self._write_rows(schema.COUNTS, counts)
+        self._write("INSERT INTO spares (bytes) SELECT bytes FROM old_items ORDER BY rowid")
+        for call_id, request, *entry in self._query("SELECT * FROM old_calls ORDER BY rowid"):
+            try:
+                self._migrate_call(call_id, request, SignedTransfer(*entry))
+            except (InvalidInput, ValueError, TypeError, LookupError, AttributeError):
+                raise self._describe_damage(schema.CALLS) from None
+        for table in ("items", "calls"):
+            self._write(f"DROP TABLE old_{table}")
+
+    def _migrate_call(self, call_id: str, request: str, entry: SignedTransfer) -> None:
+        self.write_call(call_id, entry)
+        paid = Transfer.decode(entry.body).outputs[0]
+        _, named_issuer, *_ = json.loads(request)
+        if not named_issuer:
+            self.write_usual_issuer(paid.asset, paid.issuer)
+
+    def _take_ownership(self) -> None:
+        """Record the owner. Of another node's file, only the blocks and receipts may stay."""
+        last_owner, starts = self._read_node()
+        if self.owner in (last_owner, b""):
+            return
+        self._write_rows(schema.NODE, [(0, self.owner, starts)], "REPLACE")
+        if last_owner:
+            for table in (schema.CALLS, schema.NAMES, schema.HISTORY):
+                self._write(f"DELETE FROM {table.name}")
+            raise DamagedState(f"{self._path}: it was another node's file")
+
+    def _read_node(self) -> Row:
+        if (row := self._find_row(schema.NODE, "1")) is None:
+            raise self._describe_damage(schema.NODE)
+        return row[1:]
+
+    def _load_counts(self) -> None:
+        self.counts = {row[0]: SlotCounts(*row[1:]) for row in self._list_rows(schema.COUNTS, "1")}
+
+    def _load_logs(self) -> None:
+        for log_id, source, target, length, slots in list(self._list_rows(schema.LOGS, "1")):
+            log = LogId(source, target)
+            self._log_ids[log] = log_id
+            self.lengths[log] = length
+            if log.has_blocks:
+                self._certified[source] = slots
 
 
 class _TeamTables:
@@ -273,52 +279,55 @@ class _TeamTables:
         return self._file._certified.get(self._team, 0)
 
     def count_applied(self) -> int:
-        query = "SELECT number FROM slots WHERE team = ? ORDER BY number DESC LIMIT 1"
-        row = self._file._find_row(query, self._team)
-        return 0 if row is None else row[0] + 1
+        condition = "team = ? ORDER BY number DESC LIMIT 1"
+        row = self._file._find_row(schema.SLOTS, condition, self._team)
+        return 0 if row is None else row[1] + 1
+
+    def count_reached(self) -> int:
+        return self._file.counts.get(self._team, SlotCounts()).reached
 
     def read_certificate(self, number: int) -> bytes:
         # The `+` keeps SQLite from walking through the whole log in the order of its positions.
-        query = "SELECT bytes FROM items WHERE key BETWEEN ? AND ? AND +log = ? ORDER BY position"
+        condition = "key BETWEEN ? AND ? AND +log = ? ORDER BY position"
         start = number.to_bytes(_NUMBER_BYTES)
         log_id = self._file._log_ids.get(LogId(self._team, self._team))
-        return self._file._find_required(query, start, start + b"\xff" * 32, log_id)
+        return self._file._read_item(condition, start, start + b"\xff" * 32, log_id)[-1]
 
     def find_backed(self, before: int) -> int | None:
-        query = (
-            "SELECT number FROM slots WHERE team = ? AND number < ? AND is_backed "
-            "ORDER BY number DESC LIMIT 1"
-        )
-        row = self._file._find_row(query, self._team, before)
-        return None if row is None else row[0]
+        condition = "team = ? AND number < ? AND is_backed ORDER BY number DESC LIMIT 1"
+        row = self._file._find_row(schema.SLOTS, condition, self._team, before)
+        return None if row is None else row[1]
 
     def find_output(self, output_id: bytes) -> Output | None:
-        if (recent := self._file._recent.get(output_id)) is not None:
-            return recent if recent.team == self._team else None
-        query = f"SELECT {_OUTPUT_COLUMNS} FROM outputs WHERE id = ? AND team = ?"
-        row = self._file._find_row(query, output_id, self._team)
-        return None if row is None else Output(*row)
+        output = self._file._recent.get(output_id)
+        if output is None and (row := self._file._find_row(schema.OUTPUTS, "id = ?", output_id)):
+            output = Output(*row[1:])
+        return output if output is not None and output.team == self._team else None
 
     def find_commit(self, transfer_id: bytes) -> tuple[int, int] | None:
-        query = "SELECT slot, place FROM commits WHERE id = ? AND team = ?"
-        return self._file._find_row(query, transfer_id, self._team)
+        row = self._file._find_row(schema.COMMITS, "id = ?", transfer_id)
+        return (row[2], row[3]) if row is not None and row[1] == self._team else None
 
     def has_imported(self, output_id: bytes) -> bool:
-        query = "SELECT 1 FROM imports WHERE id = ? AND team = ?"
-        return self._file._find_row(query, output_id, self._team) is not None
+        row = self._file._find_row(schema.IMPORTS, "id = ?", output_id)
+        return row is not None and row[1] == self._team
 
     def write_slot(self, number: int, changes: BlockChanges | None) -> None:
         file, team = self._file, self._team
-        file._write("INSERT INTO slots VALUES (?, ?, ?)", [(team, number, changes is not None)])
-        if changes is None:
-            return
+        file._write_rows(schema.SLOTS, [(team, number, int(changes is not None))])
+        if changes is not None:
+            self._write_changes(number, changes)
+        counts = file.counts.get(team, SlotCounts())
+        if number >= counts.reached:
+            file.write_counts(team, counts._replace(reached=number + 1))
+
+    def _write_changes(self, number: int, changes: BlockChanges) -> None:
+        file, team = self._file, self._team
         commits = [(transfer_id, team, number, place) for transfer_id, place in changes.commits]
-        imports = [(output_id, team) for output_id in changes.imported]
-        outputs = [(coin.id, *coin.output) for coin in changes.made]
-        file._write("INSERT INTO commits VALUES (?, ?, ?, ?)", commits)
-        file._write("INSERT INTO imports VALUES (?, ?)", imports)
+        file._write_rows(schema.COMMITS, commits)
+        file._write_rows(schema.IMPORTS, [(output_id, team) for output_id in changes.imported])
         file._write("DELETE FROM outputs WHERE id = ?", list(zip(changes.spent)))
-        file._write("INSERT INTO outputs VALUES (?, ?, ?, ?, ?, ?)", outputs)
+        file._write_rows(schema.OUTPUTS, [(coin.id, *coin.output) for coin in changes.made])
         file.drop_coins(team, [*changes.spent, *changes.imported])
         file.add_coins(coin for coin in changes.made if coin.output.owner == file.owner)
         for output_id in changes.spent:

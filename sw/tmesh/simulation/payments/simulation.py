@@ -12,7 +12,8 @@ from tmesh.consensus.sections import Finalised, SectionAgent
 from tmesh.consensus.sections.effects import Asked
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.payments.keeper import BeliefsWanted, Keeper, ReceiptArrived, SlotApplied
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.notices import BeliefsWanted, Rebuilding, ReceiptArrived, SlotApplied
 from tmesh.payments.roster import find_team
 from tmesh.payments.state import TransferResult
 from tmesh.payments.validity import ValidTransfer
@@ -113,7 +114,7 @@ class LedgerSimulation(SectionSimulation):
 
     def _handle_effect(self, agent: int, effect: Any) -> None:
         match effect:
-            case Asked() | Finalised():
+            case Asked() | Finalised() | Rebuilding():
                 self.plan_advance(agent)
             case BeliefsWanted():
                 self._report(agent, effect)

@@ -112,7 +112,7 @@ def test_a_timeout_says_how_to_ask_again(shell):
     folder = make_swarm(Path(), 4)[0]
 
     def call_node():
-        error = shell(f"ledger issue {folder} 1 credit --timeout 0.1 --id x", status=1).err
+        error = shell(f"ledger issue {folder} 1 credit --timeout 0.1 --id x", status=124).err
         assert "1 members are reachable" in error
         assert error.endswith("may still commit: repeat the call with the id x\n")
         with pytest.raises(MayStillCommit) as late:

@@ -1,0 +1,96 @@
+"""The commands of `tmesh ledger` that read nodes' files, and need no running node."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.ledger_options import KEY_NAMES, NO_COMMIT
+from tmesh.cli.node import Folder
+from tmesh.cli.options import AsJson, check_outputs
+from tmesh.cli.outputs import check_files
+from tmesh.support.text import escape_controls, format_json
+
+
+def backup(
+    folder: Folder, file: Annotated[Path, typer.Argument(help="The file to write.")]
+) -> None:
+    """Copy a node's ledger into one file, also while the node runs."""
+    from tmesh.node.ledger.offline import back_up_ledger
+
+    check_outputs(file)
+    back_up_ledger(folder, file)
+
+
+def sweep(
+    folder: Folder,
+    to: Annotated[str, typer.Option(help=f"The new owner: {KEY_NAMES}.")],
+    output: Annotated[Path, typer.Option(help="The file for `tmesh ledger submit`.")],
+    ledger: Annotated[
+        Path | None,
+        typer.Option(help="A present member's backup, which also has the coins of later blocks."),
+    ] = None,
+) -> None:
+    """Sign transfers of all coins of a member that has left its swarm, offline."""
+    from tmesh.cli.ledger_lines import KeyLabels
+    from tmesh.node.ledger.offline import sweep_coins
+    from tmesh.node.ledger.plain import describe_fields
+    from tmesh.payments.account import sum_coins
+    from tmesh.payments.transfers import Transfer
+    from tmesh.support.files import write_text
+
+    check_files({"--output": output}, [ledger])
+    entries = sweep_coins(folder, to, ledger)
+    rows = [describe_fields(entry._asdict()) for entry in entries]
+    write_text(output, format_json(rows, indent=2) + "\n")
+    coins = [coin for entry in entries for coin in Transfer.decode(entry.body).list_coins()]
+    labels = KeyLabels.of_folder(folder)
+    for holding in sum_coins(coins):
+        amount = labels.format_amount(describe_fields(holding._asdict()))
+        print(f"{amount} to {coins[0].output.owner.hex()}{labels.format_team(holding.team)}")
+    advice = "submit them on the new owner's node, and keep the key until all have committed"
+    print(escape_controls(f"{output} has {len(entries):,} transfers: {advice}"))
+
+
+def merge(
+    sources: Annotated[list[Path], typer.Argument(help="Nodes' folders, or their files *.ledger.")],
+    swarm: Annotated[
+        Path | None, typer.Option(help="The swarm file; default: the newest among the sources.")
+    ] = None,
+    picture: Annotated[
+        Path | None,
+        typer.Option(
+            help="Draw the hypergraph into this SVG, PNG or PDF file. A long history is summarised."
+        ),
+    ] = None,
+    ancestry: Annotated[
+        str | None,
+        typer.Option(metavar="ID", help="Draw only this transfer and its ancestors."),
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
+    """Check the histories of several nodes against each other, offline.
+
+    The exit status is 1 if any transfer is pruned. --json lists all ids.
+    """
+    from tmesh.cli.ledger_text import find_transfer, label_members, show_progress, summarise_history
+    from tmesh.cli.node_text import read_swarm
+    from tmesh.node.ledger import merging
+    from tmesh.support.errors import InvalidInput
+
+    if ancestry is not None and picture is None:
+        raise InvalidInput("--ancestry needs --picture")
+    if picture is not None:
+        from tmesh.cli.report.history_picture import check_picture, draw_history
+
+        check_picture(picture)
+    members = merging.find_newest_swarm(sources) if swarm is None else read_swarm(swarm)
+    with show_progress() as progress:
+        history = merging.merge(sources, members, progress=progress)
+    focus = None if ancestry is None else find_transfer(history, ancestry)
+    lines = summarise_history(history, label_members(members))
+    print(format_json(history.to_dict()) if as_json else "\n".join(lines))
+    if picture is not None:
+        draw_history(history, picture, focus=focus)
+    if history.pruned:
+        raise typer.Exit(NO_COMMIT)

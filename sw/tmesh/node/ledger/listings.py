@@ -1,0 +1,40 @@
+"""The lists that the ledger's calls return. Each also says how fresh it is."""
+
+from collections.abc import Iterable, Mapping
+from typing import Generic, TypeVar
+
+from tmesh.payments.account import HistoryRow
+
+RowT = TypeVar("RowT")
+
+#: The rows of one page of a history: by default, and at most.
+PAGE_ROWS = 100
+MAX_PAGE_ROWS = 1000
+
+
+class Listing(list[RowT], Generic[RowT]):
+    """A list of holdings, coins or payments.
+
+    Attributes
+    ----------
+    heights
+        The height of each ledger that the answer comes from, by its team's prefix.
+    warnings
+        A sentence for each ledger that may be stale. They also go to the logger ``tmesh.node``.
+    """
+
+    def __init__(
+        self,
+        rows: Iterable[RowT] = (),
+        heights: Mapping[str, int] | None = None,
+        warnings: Iterable[str] = (),
+    ) -> None:
+        super().__init__(rows)
+        self.heights = dict(heights or {})
+        self.warnings = list(warnings)
+
+
+class HistoryPage(Listing[HistoryRow]):
+    """A `Listing` of a history's rows. Its attribute `cursor` leads to the next page."""
+
+    cursor: str

@@ -1,0 +1,47 @@
+"""The calls that read a node's ledger from its file, whether the node runs or not."""
+
+import contextlib
+import os
+from pathlib import Path
+
+from tmesh.consensus.wire import Signer
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.home import SECRET, Home
+from tmesh.node.ledger.keys import KeyName, find_payee
+from tmesh.node.member_names import MemberNames
+from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.payments.roster import SwarmRoster
+from tmesh.payments.sweep import sign_sweep
+from tmesh.support.errors import InvalidInput
+
+
+def back_up_ledger(folder: Path, target: object) -> None:
+    """Copy the ledger of the node in `folder` into the one file `target`."""
+    if not isinstance(target, str | Path) or not str(target) or "\0" in str(target):
+        raise InvalidInput("file: it must be a path")
+    target = Path(target)
+    source = _find_ledger(Home(folder))
+    if (Path(os.path.realpath(target)).parent / SECRET).exists():
+        raise InvalidInput(f"{target}: it lies in a node's folder; keep a backup elsewhere")
+    with contextlib.closing(LedgerFile(source, read_only=True)) as file:
+        file.save_copy(target)
+
+
+def sweep_coins(folder: Path, to: KeyName, ledger: Path | None = None) -> list[SignedTransfer]:
+    """Sign a transfer of each coin of the node in `folder`, as a file `ledger` or its own shows."""
+    home = Home(folder)
+    key, swarm_id = Signer(0, home.secret).public, SwarmRoster(home.swarm.geneses).swarm_id
+    if (payee := find_payee(to, MemberNames(folder))) == key:
+        raise InvalidInput("to: it is the key whose coins are swept")
+    source = _find_ledger(home) if ledger is None else ledger
+    with contextlib.closing(LedgerFile(source, read_only=True)) as file:
+        for team, counts in file.counts.items():
+            if file.open_team(team).count_applied() < counts.reached:
+                raise InvalidInput(f"{source}: its node has not finished a rebuild; give a backup")
+        return sign_sweep(file.list_coins(key), payee, swarm_id, home.secret, file.find_receipt)
+
+
+def _find_ledger(home: Home) -> Path:
+    if not home.ledger.exists():
+        raise InvalidInput(f"{home.folder}: no node has kept this swarm's ledger in this folder")
+    return home.ledger

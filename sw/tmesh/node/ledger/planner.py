@@ -1,0 +1,129 @@
+"""Gets each call of a node's wallet its signed transfer, once the coins for it are free."""
+
+import asyncio
+import itertools
+import secrets
+import weakref
+from collections import defaultdict
+from functools import partial
+
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.ledger.call_ids import CallRecords, WalletCall, normalise
+from tmesh.node.ledger.service import LedgerService
+from tmesh.node.ledger.settler import NotListed, Settler
+from tmesh.node.ledger.waits import await_signing, catch_up
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.refusals import Cause, MayStillCommit, Refused
+from tmesh.payments.transfers import MAX_ENDS
+from tmesh.payments.wallet import PaymentOrder, PaymentPlan, Wallet
+
+
+class Planner:
+    """Signs transfers with the key `secret`. Its `settler` reserves their coins.
+
+    It signs only after the node has caught up, and has searched its blocks for the call's payment.
+    """
+
+    def __init__(self, service: LedgerService, records: CallRecords, secret: bytes) -> None:
+        self._service = service
+        self._records = records
+        self._wallet = Wallet(service.keeper, secret, partial(secrets.randbits, 64))
+        self.settler = Settler(service, self._wallet.reserved)
+        #: By an asset's name: the lock under which calls get their coins in turn.
+        self._locks = weakref.WeakValueDictionary[str, asyncio.Lock]()
+        #: By an asset's name: the amounts of the payments that have no coins yet.
+        self._waiting = defaultdict[str, dict[object, int]](dict)
+
+    async def plan(self, call: WalletCall) -> SignedTransfer | Receipt:
+        """Return a call's next transfer, or the receipt of its commit. Raises `Refused`."""
+        if not call.is_issue:
+            return await self._plan_payment(call)
+        while True:
+            await await_signing(self._service)
+            if receipt := self._records.check_repeat(call):
+                return receipt
+            entry = self._wallet.plan_issue(call.order)
+            if self._service.freshness.may_sign():  # a node without a team may have adopted one
+                return entry
+
+    async def _plan_payment(self, call: WalletCall) -> SignedTransfer | Receipt:
+        name, ticket = normalise(call.order.asset), object()
+        try:
+            while True:
+                self._waiting[name][ticket] = call.order.amount
+                await asyncio.sleep(0)  # calls that start together then know of each other
+                async with self._locks.setdefault(name, asyncio.Lock()):
+                    del self._waiting[name][ticket]
+                    plan = await self._await_plan(call)
+                    if isinstance(plan, Receipt):
+                        return plan
+                    if plan.payment is not None:
+                        return plan.payment
+                    # They reserve their coins before the next call gets its turn.
+                    merges = map(self.settler.settle, plan.merges)
+                    merging = asyncio.gather(*merges, return_exceptions=True)
+                for outcome in (outcomes := await merging):
+                    if isinstance(outcome, BaseException):
+                        raise outcome.refusal if isinstance(outcome, NotListed) else outcome
+                call.order = call.order._replace(failures=call.order.failures + (None in outcomes))
+        finally:
+            self._waiting[name].pop(ticket, None)
+            if not self._waiting[name]:
+                del self._waiting[name]
+
+    async def _await_plan(self, call: WalletCall) -> PaymentPlan | Receipt:
+        """Wait for enough free coins. Give up the turn after a while, as a team may be frozen."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + self._service.patience
+        while (plan := await self._plan_freshly(call)) == PaymentPlan() and loop.time() < deadline:
+            await self._service.events.await_change()
+        return plan
+
+    async def _plan_freshly(self, call: WalletCall) -> PaymentPlan | Receipt:
+        await await_signing(self._service)
+        try:
+            return self._make_plan(call)
+        except Refused:  # the coins may be on their way
+            doubts = await catch_up(self._service)
+        await await_signing(self._service)
+        try:
+            return self._make_plan(call)
+        except Refused as refusal:
+            if doubts and refusal.cause == Cause.NO_FUNDS:
+                raise MayStillCommit(
+                    f"the node sees too few coins, but {doubts[0]}", call.id
+                ) from None
+            raise
+
+    def _make_plan(self, call: WalletCall) -> PaymentPlan | Receipt:
+        if receipt := self._records.check_repeat(call):
+            return receipt
+        name, order = normalise(call.order.asset), self._find_asset(call.order)
+        waiting = self._waiting[name]
+        amounts = list(itertools.islice(waiting.values(), MAX_ENDS))
+        plan = self._wallet.plan_payment(order, amounts, len(waiting) - len(amounts))
+        file = self._service.file
+        if plan.payment and not call.order.issuer and file.find_usual_issuer(name) is None:
+            file.write_usual_issuer(name, order.issuer)
+        return plan
+
+    def _find_asset(self, order: PaymentOrder) -> PaymentOrder:
+        """Fill in the issuer, and the spelling of the coins: the given one, or else its NFC."""
+        file, name = self._service.file, normalise(order.asset)
+        holdings = [
+            holding
+            for spelling in dict.fromkeys([order.asset, name])
+            for holding in file.list_holdings(spelling)
+            if order.issuer in (b"", holding.issuer)
+        ]
+        if not holdings:
+            if order.issuer:
+                return order
+            raise Refused(Cause.NO_FUNDS, f"it is 0 {name}")
+        issuer, asset, _, _ = holdings[0]
+        if any(holding.issuer != issuer for holding in holdings):
+            raise Refused(Cause.AMBIGUOUS_ASSET, "give the `issuer`, as the balance shows it")
+        if not order.issuer and file.find_usual_issuer(name) not in (None, issuer):
+            detail = "the last payment by this bare name had another issuer, so give the `issuer`"
+            raise Refused(Cause.AMBIGUOUS_ASSET, detail)
+        return order._replace(issuer=issuer, asset=asset)

@@ -1,0 +1,120 @@
+"""Answers the calls that only read a node's ledger."""
+
+import asyncio
+import logging
+import threading
+from collections.abc import AsyncGenerator, Callable, Iterable
+from functools import partial
+from typing import TypeVar
+
+from tmesh.fusion.encoding import DIGEST_BYTES
+from tmesh.node.ledger.call_ids import normalise
+from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.service import LedgerService
+from tmesh.node.ledger.waits import catch_up, run_query
+from tmesh.payments.account import Cursor, HistoryRow, Holding
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.transfers import Coin
+from tmesh.support import checks
+from tmesh.support.errors import FileError, InvalidInput
+
+log = logging.getLogger("tmesh.node")
+
+_Row = TypeVar("_Row")
+
+#: The commands print this many bytes of a transfer's id.
+_SHORT_ID_BYTES = 8
+
+
+class LedgerReader:
+    """Reads the ledgers that `service` runs, in the event loop that has made it."""
+
+    def __init__(self, service: LedgerService) -> None:
+        self._service = service
+        self._keeper = service.keeper
+        self._file = service.file
+        self._loop = asyncio.get_running_loop()
+        self._thread = threading.current_thread()
+
+    async def list_holdings(self, owner: bytes, asset: str | None) -> Listing[Holding]:
+        """List an owner's totals: all, or those of a name as it is spelt, and in NFC."""
+        spellings = [None] if asset is None else dict.fromkeys([asset, normalise(asset)])
+
+        def query() -> list[Holding]:
+            holdings = (
+                each for name in spellings for each in self._file.list_holdings(name, owner)
+            )
+            return sorted(holding for holding in holdings if self._knows(owner, holding.team))
+
+        return await self._list_freshly(query)
+
+    async def list_coins(self, owner: bytes) -> Listing[Coin]:
+        """List an owner's unspent outputs."""
+
+        def query() -> list[Coin]:
+            coins = self._file.list_coins(owner)
+            return [coin for coin in coins if self._knows(owner, coin.output.team)]
+
+        return await self._list_freshly(query)
+
+    async def read_page(self, after: Cursor, limit: int) -> HistoryPage:
+        """Return the next rows of the node's history."""
+        limit = checks.integer("limit", limit, 1, MAX_PAGE_ROWS)
+        rows = await self._list_freshly(partial(self._read_rows, after, limit))
+        page = HistoryPage(rows, rows.heights, rows.warnings)
+        page.cursor = rows[-1].cursor if rows else str(after)
+        return page
+
+    async def follow_history(self, after: Cursor) -> AsyncGenerator[HistoryRow, None]:
+        """Yield each row after a cursor, and wait for further ones."""
+        await catch_up(self._service, spares_judge=True)  # a restored node may regain the cursor
+        while True:
+            rows = await run_query(self._service, partial(self._read_rows, after, PAGE_ROWS))
+            for row in rows:
+                yield row
+            if rows:
+                after = Cursor.parse(rows[-1].cursor)
+                await asyncio.sleep(0)  # a long history must not hold up the votes
+            else:
+                await self._service.events.await_change()
+
+    def find_receipt(self, transfer_id: bytes) -> Receipt | None:
+        """Return the receipt of a commit, by its id or the start of that. Any thread may ask."""
+        if not isinstance(transfer_id, bytes) or not (
+            _SHORT_ID_BYTES <= len(transfer_id) <= DIGEST_BYTES
+        ):
+            raise InvalidInput(f"id must be {DIGEST_BYTES} bytes, or the first {_SHORT_ID_BYTES}")
+        query = partial(self._find_receipt, transfer_id)
+        if threading.current_thread() is not self._thread:
+            return asyncio.run_coroutine_threadsafe(
+                run_query(self._service, query), self._loop
+            ).result()
+        with self._service.guard_file():
+            if (receipt := query()) or not self._keeper.is_rebuilding:
+                return receipt
+        raise FileError("the node is rebuilding its ledger's file; ask again later")
+
+    def _find_receipt(self, start: bytes) -> Receipt | None:
+        transfer_ids = [start] if len(start) == DIGEST_BYTES else self._file.complete_id(start)
+        if len(transfer_ids) > 1:
+            raise InvalidInput(f"id: several transfers start with {start.hex()}; give all digits")
+        return self._keeper.find_receipt(transfer_ids[0]) if transfer_ids else None
+
+    def _read_rows(self, after: Cursor, limit: int) -> list[HistoryRow]:
+        if (rows := self._file.list_history(after, limit)) is None:
+            raise InvalidInput(
+                f"after: the cursor {after} does not fit this node's history, as after a restore; "
+                "start at 0, and skip the ids that you know"
+            )
+        return rows
+
+    def _knows(self, owner: bytes, team: str) -> bool:
+        return owner == self._keeper.key or team in self._keeper.teams
+
+    async def _list_freshly(self, query: Callable[[], Iterable[_Row]]) -> Listing[_Row]:
+        warnings = await catch_up(self._service, spares_judge=True)
+        rows = await run_query(self._service, query)
+        for warning in warnings:
+            log.warning("%s", warning)
+        replicas = self._keeper.replicas.items()
+        return Listing(rows, {team: each.state.tip.height for team, each in replicas}, warnings)

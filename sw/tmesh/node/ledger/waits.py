@@ -1,0 +1,111 @@
+"""The waits of the users' calls: for a rebuild, for the neighbours' blocks, and for a verdict."""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.ledger.service import LedgerService
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.state import TransferResult
+from tmesh.support.errors import LinkError
+
+_Answer = TypeVar("_Answer")
+
+
+async def run_call(service: LedgerService, call: Callable[[], Awaitable[_Answer]]) -> _Answer:
+    """Await a call once no rebuild runs. Repeat the call if it has met damaged state."""
+    while True:
+        while service.keeper.is_rebuilding:
+            await service.events.await_change()
+        with service.guard_file():
+            return await call()
+
+
+async def run_query(service: LedgerService, query: Callable[[], _Answer]) -> _Answer:
+    """Return the result of a query, as `run_call` does. A crash cannot take back what it saw."""
+
+    async def commit_and_query() -> _Answer:
+        if service.has_stopped:
+            raise LinkError("the node is not running")
+        service.file.commit()
+        return query()
+
+    return await run_call(service, commit_and_query)
+
+
+async def await_signing(service: LedgerService) -> None:
+    """Wait until the node has caught up, so that it may sign a payment."""
+    while not service.freshness.may_sign():
+        await service.events.await_change(or_message=True)
+
+
+async def catch_up(service: LedgerService, *, spares_judge: bool = False) -> list[str]:
+    """Wait up to 4Δ for the blocks that are being decided, or that over f neighbours have.
+
+    A payee that asks right after its payer's call would otherwise often miss the payment. Returns a
+    warning for each ledger that may still be stale. With `spares_judge`, the wait ends while a
+    block waits for the judge, since the caller may be that judge.
+    """
+    freshness = service.freshness
+    running = {team: service.count_running(team) for team in service.keeper.teams}
+    targets = freshness.list_targets()
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(service.patience):
+            while not (spares_judge and service.is_judging):
+                # Just after the start, a doubt may only mean that a neighbour is about to answer.
+                is_early = not freshness.is_late and freshness.list_doubts(targets)
+                if not is_early and all(map(freshness.has_reached, (targets, running))):
+                    break
+                await service.events.await_change(or_message=True)
+                if is_early:
+                    targets = freshness.list_targets()
+    return freshness.list_doubts(targets)
+
+
+async def await_verdict(
+    service: LedgerService, entry: SignedTransfer, team: str, was_listed: bool = False
+) -> Receipt | Cause:
+    """List an entry, and return its receipt or the cause of its failure.
+
+    Raises `Refused` if the node cannot list it, unless it `was_listed`, so that others may have it.
+    Raises `LinkError` if the node stops.
+    """
+    keeper = service.keeper
+    keeper.adopt(team)  # its blocks have the verdict
+    while True:
+        while team in keeper.replicas and keeper.replicas[team].is_replaying:
+            await service.events.await_change()
+        if receipt := keeper.find_receipt(entry.id):
+            return receipt
+        try:
+            result = await _list_once(service, entry, team)
+        except Refused as refusal:
+            if was_listed:
+                return refusal.cause
+            raise
+        if result is not None:
+            outcome = result.receipt or keeper.find_receipt(entry.id) or result.cause
+            assert outcome is not None
+            return outcome
+        was_listed = True
+
+
+async def _list_once(
+    service: LedgerService, entry: SignedTransfer, team: str
+) -> TransferResult | None:
+    """List an entry, and return its verdict, or None if it must be listed again."""
+    outcomes, transfer_id = service.events.outcomes, entry.id
+    with outcomes.subscribe(transfer_id) as results:
+        service.submit(entry, team)
+        try:
+            while True:
+                result = await results.get()
+                # A liar may list the same transfer with false proofs.
+                if result is None or result.receipt is not None or result.entry == entry:
+                    return result
+        finally:
+            if outcomes.count_subscribers(transfer_id) == 1:
+                service.keeper.withdraw(entry, team)

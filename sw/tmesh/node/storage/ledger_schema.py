@@ -1,0 +1,64 @@
+"""The tables of a node's file `*.ledger`. docs/formats/nodes.md says what each holds."""
+
+from tmesh.node.storage.checked_tables import Table
+
+#: Version 1 is that of release 0.12.0. It has no checksums, no history and no counts.
+VERSION = 2
+
+_OUTPUT = "id BLOB, issuer BLOB, asset TEXT, amount INTEGER, owner BLOB, team TEXT"
+
+# No block can replace these.
+NODE = Table("node", "id INTEGER, owner BLOB, starts INTEGER", is_derived=False)
+COUNTS = Table("counts", "team TEXT, reached INTEGER, wanted INTEGER", is_derived=False)
+NAMES = Table("names", "asset TEXT, issuer BLOB", is_derived=False)
+CALLS = Table(
+    "calls",
+    "id TEXT, id_hash INTEGER, body BLOB, proofs BLOB",
+    is_derived=False,
+    has_long_rows=True,
+)
+
+# The blocks and receipts.
+LOGS = Table("logs", "id INTEGER, source TEXT, target TEXT, length INTEGER, slots INTEGER")
+ITEMS = Table(
+    "items",
+    "log INTEGER, position INTEGER, key BLOB, checksum BLOB, bytes BLOB",
+    keys=2,
+    has_long_rows=True,
+)
+
+# The teams' state.
+SLOTS = Table("slots", "team TEXT, number INTEGER, is_backed INTEGER", keys=2)
+COMMITS = Table("commits", "id BLOB, team TEXT, slot INTEGER, place INTEGER")
+IMPORTS = Table("imports", "id BLOB, team TEXT")
+OUTPUTS = Table("outputs", _OUTPUT)
+
+# The wallet. A sum of amounts can exceed SQLite's integers, so it is text.
+WALLET = Table("wallet", _OUTPUT)
+HOLDINGS = Table("holdings", "asset TEXT, issuer BLOB, team TEXT, amount TEXT", keys=3)
+SIGNED = Table("signed", "nonce BLOB, id BLOB")
+HISTORY = Table(
+    "history",
+    "position INTEGER, digest BLOB, part INTEGER, direction TEXT, amount TEXT, asset TEXT, "
+    "issuer BLOB, payer BLOB, payee BLOB, memo TEXT, team TEXT, height INTEGER, id BLOB",
+    has_long_rows=True,
+)
+
+#: A rebuild empties these tables. It keeps the history, so that cursors stay valid.
+REBUILT = (HOLDINGS, WALLET, SIGNED, LOGS, SLOTS, OUTPUTS, IMPORTS, COMMITS, ITEMS)
+
+#: In the order of a scrub, which starts with those that a wallet's answers come from.
+TABLES = (NODE, COUNTS, NAMES, CALLS, HISTORY, *REBUILT)
+
+STATEMENTS = (
+    *(table.definition for table in TABLES),
+    "CREATE UNIQUE INDEX items_by_key ON items (key, log)",
+    "CREATE INDEX wallet_by_amount ON wallet (owner, issuer, asset, amount)",
+    "CREATE INDEX holdings_by_team ON holdings (team)",
+    "CREATE INDEX history_by_block ON history (team, height)",
+    # One flipped bit cannot hide a call from both this index and the primary key.
+    "CREATE INDEX calls_by_hash ON calls (id_hash)",
+    # The items that a rebuild has yet to verify. Their signatures replace a checksum.
+    "CREATE TABLE spares (number INTEGER PRIMARY KEY, bytes BLOB)",
+    f"PRAGMA user_version = {VERSION}",
+)

@@ -1,0 +1,203 @@
+"""The part of a node's file `*.ledger` that concerns its owner: coins, calls and the history."""
+
+from collections import Counter
+from collections.abc import Container, Iterable, Iterator, Sequence
+from pathlib import Path
+from zlib import crc32
+
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.storage.checked_tables import CheckedTables, Row, compute_checksum
+from tmesh.node.storage.ledger_schema import (
+    CALLS,
+    HISTORY,
+    HOLDINGS,
+    NAMES,
+    OUTPUTS,
+    SIGNED,
+    WALLET,
+)
+from tmesh.payments.account import Cursor, HistoryRow, Holding, sum_coins
+from tmesh.payments.transfers import Coin, Output
+
+_NONCE_BYTES = 8
+
+#: The most ids in one query. Older versions of SQLite take 999 values.
+_IDS_AT_ONCE = 512
+
+
+class WalletTables(CheckedTables):
+    """The wallet of the member with the public key `owner`; see `LedgerFile`."""
+
+    def __init__(self, path: Path | None, owner: bytes, *, read_only: bool) -> None:
+        super().__init__(path, read_only=read_only)
+        self.owner = owner
+
+    # Coins
+
+    def add_coins(self, coins: Iterable[Coin]) -> None:
+        """Put outputs into the wallet. It must not hold them yet."""
+        coins = list(coins)
+        self._write_rows(WALLET, [(coin.id, *coin.output) for coin in coins])
+        self._change_holdings(coins, +1)
+
+    def drop_coins(self, team: str, output_ids: Iterable[bytes]) -> list[Coin]:
+        """Take those of some outputs out of the wallet that `team` keeps, and return them."""
+        output_ids = list(output_ids)
+        coins: list[Coin] = []
+        for first in range(0, len(output_ids), _IDS_AT_ONCE):
+            some_ids = output_ids[first : first + _IDS_AT_ONCE]
+            rows = self._list_rows(WALLET, f"id IN ({', '.join('?' * len(some_ids))})", *some_ids)
+            coins += (coin for coin in map(_read_coin, rows) if coin.output.team == team)
+        self._write("DELETE FROM wallet WHERE id = ?", [(coin.id,) for coin in coins])
+        self._change_holdings(coins, -1)
+        return coins
+
+    def list_own_coins(
+        self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
+    ) -> Iterator[Coin]:
+        """Yield the owner's coins of one asset, the largest first, without the `skipped` ids."""
+        query = (
+            "SELECT id FROM wallet WHERE owner = ? AND issuer = ? AND asset = ? "
+            "ORDER BY amount DESC"
+        )
+        for (output_id,) in self._query(query, self.owner, issuer, asset):
+            if output_id not in skipped:
+                yield from map(_read_coin, self._list_rows(WALLET, "id = ?", output_id))
+
+    def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:
+        """Count up to `limit` of the owner's coins of one asset that have at least `min_amount`."""
+        query = (
+            "SELECT count(*) FROM (SELECT 1 FROM wallet "
+            "WHERE owner = ? AND issuer = ? AND asset = ? AND amount >= ? LIMIT ?)"
+        )
+        ((count,),) = self._query(query, self.owner, issuer, asset, min_amount, limit)
+        return count
+
+    def has_own_coins(self, team: str) -> bool:
+        """Tell whether a team keeps any of the owner's coins."""
+        return self._find_row(HOLDINGS, "team = ? LIMIT 1", team) is not None
+
+    def list_holdings(self, asset: str | None = None, owner: bytes | None = None) -> list[Holding]:
+        """List the owner's totals, or those of another `owner`: all, or those of an asset's name.
+
+        For another key, that reads all outputs.
+        """
+        if owner not in (None, self.owner):
+            coins = self._stream_coins(owner)
+            return sum_coins(coin for coin in coins if asset in (None, coin.output.asset))
+        condition = ("1",) if asset is None else ("asset = ?", asset)
+        rows = self._list_rows(HOLDINGS, *condition)
+        return sorted(Holding(issuer, name, team, int(total)) for name, issuer, team, total in rows)
+
+    def list_coins(self, owner: bytes) -> list[Coin]:
+        """List the known unspent outputs of any key. For another's key, that reads all outputs."""
+        return sorted(self._stream_coins(owner))
+
+    def _stream_coins(self, owner: bytes) -> Iterator[Coin]:
+        yield from map(_read_coin, self._list_rows(WALLET, "owner = ?", owner))
+        if owner != self.owner:
+            is_new = "owner = ? AND id NOT IN (SELECT id FROM wallet)"
+            yield from map(_read_coin, self._list_rows(OUTPUTS, is_new, owner))
+
+    def _change_holdings(self, coins: Iterable[Coin], sign: int) -> None:
+        changes = Counter[tuple[str, bytes, str]]()
+        for _, output in coins:
+            if output.owner == self.owner:
+                changes[output.asset, output.issuer, output.team] += sign * output.amount
+        condition = "asset = ? AND issuer = ? AND team = ?"
+        for key, change in changes.items():
+            row = self._find_row(HOLDINGS, condition, *key)
+            total = change + (0 if row is None else int(row[-1]))
+            if total < 0:
+                raise self._describe_damage(HOLDINGS)
+            if total:
+                self._write_rows(HOLDINGS, [(*key, str(total))], "REPLACE")
+            else:
+                self._write(f"DELETE FROM holdings WHERE {condition}", [key])
+
+    # Calls
+
+    def find_call(self, call_id: str) -> SignedTransfer | None:
+        """Return the last transfer that was signed for the call with this id, if any."""
+        rows = list(self._list_rows(CALLS, "id = ? OR id_hash = ?", call_id, _hash_id(call_id)))
+        return next((SignedTransfer(*row[2:]) for row in rows if row[0] == call_id), None)
+
+    def write_call(self, call_id: str, entry: SignedTransfer | None) -> None:
+        """Store a call's transfer in place of any earlier one. None forgets the call."""
+        if entry is None:
+            self._write("DELETE FROM calls WHERE id = ?", [(call_id,)])
+        else:
+            self._write_rows(CALLS, [(call_id, _hash_id(call_id), *entry)], "REPLACE")
+
+    def find_usual_issuer(self, asset: str) -> bytes | None:
+        """Return the issuer that a bare name meant in the last payment by that name, if any."""
+        row = self._find_row(NAMES, "asset = ?", asset)
+        return None if row is None else row[1]
+
+    def write_usual_issuer(self, asset: str, issuer: bytes) -> None:
+        """Store the issuer that a bare name has meant."""
+        self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
+
+    def find_signed(self, nonce: int) -> bytes | None:
+        """Return the id of the first commit with a nonce that needed the owner's signature."""
+        row = self._find_row(SIGNED, "nonce = ?", nonce.to_bytes(_NONCE_BYTES))
+        return None if row is None else row[1]
+
+    def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
+        """Store the nonces and ids of commits that needed the owner's signature."""
+        rows = [(nonce.to_bytes(_NONCE_BYTES), transfer_id) for nonce, transfer_id in commits]
+        self._write_rows(SIGNED, rows, "INSERT OR IGNORE")
+
+    # The history
+
+    def add_history(self, rows: Sequence[HistoryRow]) -> None:
+        """Append those `rows` of one block that the history lacks, and give them their cursors."""
+        if not rows:
+            return
+        stored = self._list_rows(HISTORY, "team = ? AND height = ?", rows[0].team, rows[0].height)
+        known = {(row[-1], row[2]) for row in stored}
+        last = self._find_row(HISTORY, "1 ORDER BY position DESC LIMIT 1")
+        cursor = Cursor() if last is None else Cursor(*last[:2])
+        parts = Counter[bytes]()
+        new_rows = []
+        for row in rows:
+            parts[row.id] += 1
+            if (row.id, parts[row.id]) not in known:
+                cursor = cursor.advance(row.id)
+                direction, amount, *fields, _ = row
+                new_rows.append((*cursor, parts[row.id], direction, str(amount), *fields))
+        self._write_rows(HISTORY, new_rows)
+
+    def list_history(self, after: Cursor, limit: int) -> list[HistoryRow] | None:
+        """List up to `limit` rows after a cursor. Return None if it is not of this history."""
+        condition = "position >= ? ORDER BY position LIMIT ?"
+        rows = list(self._list_rows(HISTORY, condition, after.rows, limit + bool(after.rows)))
+        first = after.rows or 1
+        if [row[0] for row in rows] != list(range(first, first + len(rows))):
+            raise self._describe_damage(HISTORY)
+        if after.rows and not (rows and rows.pop(0)[:2] == after):
+            return None
+        return list(map(_read_history_row, rows))
+
+    def _cut_history(self) -> None:
+        """Delete the history from its first damaged or missing row on."""
+        intact = 0
+        for *fields, checksum in self._query("SELECT * FROM history ORDER BY position"):
+            if fields[0] == intact + 1 and compute_checksum(fields) == checksum:
+                intact += 1
+            elif fields[0] > intact:
+                break
+        self._write("DELETE FROM history WHERE position NOT BETWEEN 1 AND ?", [(intact,)])
+
+
+def _read_coin(row: Row) -> Coin:
+    return Coin(row[0], Output(*row[1:]))
+
+
+def _read_history_row(row: Row) -> HistoryRow:
+    position, digest, _, direction, amount, *fields = row
+    return HistoryRow._make([direction, int(amount), *fields, str(Cursor(position, digest))])
+
+
+def _hash_id(call_id: str) -> int:
+    return crc32(call_id.encode())
