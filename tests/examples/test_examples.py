@@ -194,6 +194,19 @@ def test_drones_lease_the_free_pad_and_cannot_spend_a_coin_twice(run_example):
     assert "signed by the agents 0, 1, 2" in lines
 
 
+@pytest.mark.parametrize(
+    ("invoices", "kills"),
+    [pytest.param(60, 3, marks=pytest.mark.slow), pytest.param(1000, 20, marks=pytest.mark.long)],
+)
+def test_a_shop_books_each_payment_once_through_kills(invoices, kills):
+    options = "--port", find_free_ports(4), "--invoices", invoices, "--kills", kills
+    lines = run_command(sys.executable, EXAMPLES / "protocol/run_a_shop.py", *map(str, options))
+    assert read_numbers(lines, "booked once:") == [invoices]
+    assert read_numbers(lines, "missed or doubled:") == [0]
+    held = read_numbers(lines, "credit in the shop's wallet:")
+    assert read_numbers(lines, "credit in the books:") == held
+
+
 @pytest.mark.slow
 def test_real_nodes_need_the_verilated_node_to_commit_a_plan_and_refuse_its_rival(run_example):
     """A quorum needs each running node, and a node attests only a value that it has fused."""
