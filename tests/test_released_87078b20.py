@@ -9,6 +9,8 @@ import inspect
 import json
 import shlex
 import socket
+import sqlite3
+from collections import Counter
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
 
@@ -32,6 +34,7 @@ from tmesh.cli.main import main
 from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
+from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
 from tmesh.payments.refusals import MayStillCommit
 from tmesh.simulation.payments.result import PaymentResult
@@ -279,6 +282,44 @@ def test_a_node_finds_its_coins_heights_and_receipts_in_its_own_files(swarm, nam
 
     for _ in range(2):  # the first start may rewrite files
         assert to_plain(run_patiently(work())) == EXPECTED[swarm]["alone"][name]
+
+
+@pytest.mark.parametrize(("swarm", "name"), NODES)
+def test_a_migrated_history_starts_at_the_first_block(swarm, name, release):
+    """Its rows add up to the stored balance, apart from the node's issues to others."""
+    move_to_free_ports(swarm)
+    stored = EXPECTED[swarm]["alone"][name]
+
+    async def work():
+        async with run_nodes([Path(swarm, name)]) as (node,):
+            rows = await node.ledger.history()
+            issues = {row.id for row in rows if not node.ledger.receipt(row.id).transfer.inputs}
+            return [row for row in rows if row.direction == "in" or row.id not in issues]
+
+    totals = Counter()
+    for row in run_patiently(work()):
+        totals[row.issuer.hex(), row.asset] += row.amount if row.direction == "in" else -row.amount
+    for issuer, asset, _, amount in stored["balance"]:
+        totals[issuer, asset] -= amount
+    assert not any(totals.values())
+
+
+def test_a_migration_that_is_cut_off_leaves_the_old_file(release, monkeypatch):
+    (path,) = Path("plain/1").glob("*.ledger")
+    monkeypatch.setattr(LedgerFile, "add_history", lambda *_: 1 / 0)
+
+    def dump_file():
+        with contextlib.closing(sqlite3.connect(path)) as file:
+            return [*file.execute("PRAGMA user_version"), *file.iterdump()]
+
+    async def start_node():
+        async with run_nodes([path.parent]):
+            pass
+
+    before = dump_file()
+    with pytest.raises(ZeroDivisionError):
+        run_patiently(start_node())
+    assert dump_file() == before
 
 
 def test_a_node_serves_the_released_metrics(release):

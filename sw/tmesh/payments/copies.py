@@ -145,24 +145,28 @@ class LedgerCopies:
         team, slot = replica.state.team, certificate.slot
         is_new = replica.is_whole
         results = replica.apply(certificate)
-        if replica.halted is None:
-            self._book_commits(replica.state)
-        elif slot in self._doubted:
-            self._notices.append(TeamCaptured(team, replica.halted))
+        if replica.halted is not None:
+            self._doubt_block(slot, team, replica.halted)
             return
-        else:
-            self._doubted.add(slot)
-            self.start_rebuild(f"slot {slot.number} of {name_team(team)} seems to break a rule")
-            return
+        # A rebuild would not repeat these results, so they go first.
+        self._notices.append(SlotApplied(slot, results if is_new else []))
+        self.recent[slot.id] = certificate
+        if len(self.recent) > _RECENT_SLOTS * len(self.replicas):
+            del self.recent[next(iter(self.recent))]
+        self._book_commits(replica.state)
         if len(self.roster.teams) > 1:
             is_adopted = team not in self.roster.list_teams(self.key, ever=True)
             for receipt in filter(None, (result.receipt for result in results)):
                 if self._log_receipt(receipt) and is_adopted and is_new:
                     self._notices.append(ReceiptArrived(receipt))
-        self.recent[slot.id] = certificate
-        if len(self.recent) > _RECENT_SLOTS * len(self.replicas):
-            del self.recent[next(iter(self.recent))]
-        self._notices.append(SlotApplied(slot, results if is_new else []))
+
+    def _doubt_block(self, slot: Slot, team: str, offence: str) -> None:
+        """Blame the team for a broken block only if a rebuild has found the same."""
+        if slot in self._doubted:
+            self._notices.append(TeamCaptured(team, offence))
+        else:
+            self._doubted.add(slot)
+            self.start_rebuild(f"slot {slot.number} of {name_team(team)} seems to break a rule")
 
     def _book_commits(self, state: TeamState) -> None:
         """Put the last block's commits into the member's history, if they concern it."""

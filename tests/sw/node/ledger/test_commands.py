@@ -17,7 +17,6 @@ from tests.sw.poses.ros.ports import find_free_ports
 from tests.test_released import run_nodes
 from tests.waiting import PATIENCE, run_patiently
 from tmesh import Client, InvalidInput, LinkError
-from tmesh.cli import main
 from tmesh.node import metrics, testnet
 from tmesh.node.members import Swarm
 from tmesh.payments import Cause, MayStillCommit, Output, Refused, Transfer
@@ -31,18 +30,6 @@ def run_beside(folders, work):
             return await asyncio.to_thread(work)
 
     return run_patiently(serve())
-
-
-@pytest.fixture
-def shell(tmp_path, monkeypatch, capsys):
-    """Run a command, check its exit status, and return its output and its errors."""
-    monkeypatch.chdir(tmp_path)
-
-    def run(words, *more, status=0):
-        assert main([*words.split(), *more]) == status, capsys.readouterr().err
-        return capsys.readouterr()
-
-    return run
 
 
 def ask(folder, line):

@@ -1,0 +1,127 @@
+"""Lost ids are found again: a restored node repeats its calls, and pays none twice."""
+
+import asyncio
+import shutil
+
+import pytest
+
+from tests.sw.node.ledger.books import count_credit, make_swarm, running
+from tests.sw.node.ledger.test_calls import expect_refusal
+from tests.sw.node.swarms import simulated, split
+from tmesh import InvalidInput, Node, merge
+from tmesh.node.home import SWARM, Home
+from tmesh.payments import Cause, MayStillCommit, Output, Transfer
+
+
+def restore(folder, backup):
+    """Do the manual's steps. Without a `backup`, the file is lost."""
+    path = Home(folder).ledger
+    for file in folder.glob(f"{path.name}*"):
+        file.unlink()
+    if backup is not None:
+        shutil.copy(backup, path)
+
+
+def make_calls(ledger):
+    """Start a hundred calls with fixed ids: 20 issues, and 80 payments."""
+    issues = (ledger.issue(2, "credit", to=2, id=f"gift {n}") for n in range(20))
+    payments = (ledger.pay(3, "credit", 1, id=f"rent {n}") for n in range(80))
+    return asyncio.gather(*issues, *payments)
+
+
+@pytest.mark.parametrize("ledger", [True, 2])
+@pytest.mark.parametrize("source", ["backup", "nothing", "a neighbour's backup"])
+@simulated
+async def test_a_restored_node_repeats_a_hundred_ids_and_pays_none(tmp_path, ledger, source):
+    folders, backup = make_swarm(tmp_path, ledger=ledger), tmp_path / "backup"
+    async with running(folders[1:]) as others:
+        async with running(folders[:1]) as (node,):
+            await node.ledger.issue(1000, "credit")
+            await others[2].ledger.issue(1, "tick", id="rent 1")
+            await (node if source == "backup" else others[2]).ledger.backup(backup)
+            receipts = await make_calls(node.ledger)
+            history = await node.ledger.history(limit=200)
+        restore(folders[0], None if source == "nothing" else backup)
+        async with Node(folders[0]) as node:  # the calls come before any neighbour is heard
+            again = await make_calls(node.ledger)
+            assert [each.id for each in again] == [each.id for each in receipts]
+            await expect_refusal(node.ledger.pay(4, "credit", 1, id="rent 5"), Cause.ID_REUSED)
+            assert await node.ledger.history(limit=200) == history
+            await node.ledger.pay(10, "credit", 3, id="new")
+            assert await count_credit([node, *others]) == [750, 240, 40, 10]
+
+
+@simulated
+async def test_a_restored_node_signs_nothing_while_it_hears_nobody(tmp_path):
+    folders = make_swarm(tmp_path, ledger=2)
+    async with running(folders[1:]) as others:
+        async with running(folders[:1]) as (node,):
+            await node.ledger.issue(5, "credit", to=1, id="gift")
+        restore(folders[0], None)
+        split(0)
+        async with Node(folders[0]) as node:
+            with pytest.raises(MayStillCommit):
+                await node.ledger.issue(5, "credit", to=1, id="gift", timeout=10)
+            with pytest.raises(MayStillCommit, match="not caught up"):
+                await node.ledger.lookup("gift")
+            split()
+            await asyncio.sleep(5)
+            assert (await node.ledger.lookup("gift")).height == 1
+            assert await count_credit(others[:1]) == [5]
+
+
+@simulated
+async def test_a_copied_nonce_does_not_pass_for_a_payment(tmp_path):
+    """The nonce is public once a refused transfer was listed."""
+
+    async def doubt_rent(transfer, spent):
+        return float(is_trusting or transfer.memo != "rent")
+
+    is_trusting = False
+    async with running(make_swarm(tmp_path, ledger=2), doubt_rent) as nodes:
+        payer, liar = nodes[0].ledger, nodes[3].ledger
+        await payer.issue(100, "credit")
+        verdicts = liar.watch()
+        await expect_refusal(payer.pay(30, "credit", 1, memo="rent", id="a"), Cause.DISBELIEVED)
+        nonce = (await anext(v async for v in verdicts if v.cause)).transfer.nonce
+        await liar.submit(Transfer([], [Output(liar.key, "dust", 1, payer.key)], nonce=nonce))
+        await asyncio.sleep(1)
+        assert await payer.lookup("a") is None
+        is_trusting = True
+        assert (await payer.pay(30, "credit", 1, memo="rent", id="a")).transfer.nonce == nonce
+        assert await count_credit(nodes) == [70, 30, 0, 0]
+
+
+@simulated
+async def test_a_backup_is_one_private_file_that_the_merge_reads(tmp_path):
+    (folder,), backup = make_swarm(tmp_path, 1), tmp_path / "backups" / "monday"
+    async with running([folder]) as (node,):
+        receipts = [await node.ledger.issue(1, "credit") for _ in range(5)]
+        await node.ledger.backup(backup)
+        with pytest.raises(InvalidInput, match="lies in a node's folder"):
+            await node.ledger.backup(Home(folder).ledger)
+    assert merge(backup, folder / SWARM).sound == {receipt.id for receipt in receipts}
+    assert list(backup.parent.iterdir()) == [backup]
+    assert backup.stat().st_mode & 0o077 == 0
+
+
+@simulated
+async def test_a_cursor_is_refused_where_a_restore_has_changed_the_history(tmp_path):
+    (folder,), backup = make_swarm(tmp_path, 1), tmp_path / "backup"
+    async with running([folder]) as (node,):
+        await node.ledger.issue(1, "credit")
+        await node.ledger.backup(backup)
+        await node.ledger.issue(2, "credit")
+        await asyncio.sleep(2)
+        kept, lost = (row.cursor for row in await node.ledger.history())
+    restore(folder, backup)
+    for journal in folder.glob("*.journal"):
+        journal.unlink()
+    async with running([folder]) as (node,):
+        for _ in ("too short", "as long, but with another commit"):
+            with pytest.raises(InvalidInput, match="does not fit"):
+                await node.ledger.history(lost)
+            with pytest.raises(InvalidInput, match="does not fit"):
+                await anext(node.ledger.watch(lost))
+            await node.ledger.issue(3, "credit")
+        assert [row.amount for row in await node.ledger.history(kept)] == [3, 3]
