@@ -12,7 +12,7 @@ from tmesh.support.errors import InvalidInput
 
 def ledger(
     part: Annotated[
-        str, typer.Argument(help="nodes, merge for histories, or ratios to the --baseline.")
+        str, typer.Argument(help="nodes, merge, wallet, or ratios to the --baseline.")
     ] = "nodes",
     blocks: Annotated[
         int, typer.Option(min=0, help="Blocks in the history of the aged nodes; 0 skips them.")
@@ -32,13 +32,16 @@ def ledger(
     from tmesh_lab.commands.fusion import print_tables
     from tmesh_lab.experiments.ledger_speed import compare_releases, measure_ledger
     from tmesh_lab.experiments.merge_speed import measure_merges
+    from tmesh_lab.experiments.wallet_speed import measure_wallets
 
-    checks.choice("part", part, ("nodes", "merge", "ratios"))
+    checks.choice("part", part, ("nodes", "merge", "wallet", "ratios"))
     check_outputs(json_path)
     if part == "nodes":
         rows = measure_ledger(blocks, baseline)
     elif part == "merge":
         rows = measure_merges()
+    elif part == "wallet":
+        rows = measure_wallets()
     elif baseline is None:
         raise InvalidInput("ratios: name a checkout of release 0.12.0 with --baseline")
     else:
