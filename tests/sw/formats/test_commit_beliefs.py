@@ -64,10 +64,53 @@ def test_a_bad_table_is_refused_with_its_line(message):
         parse_commit_beliefs(Path("beliefs.csv"), REFUSALS[message], agents=3)
 
 
-def test_a_scenario_aborts_what_its_table_rejects(tmp_path):
+def read_pair(titles):
+    return parse_commit_beliefs(Path("beliefs.csv"), f"{titles}\n" + "0.9,0.1\n" * 3, agents=3)
+
+
+@pytest.mark.parametrize(
+    "titles",
+    [
+        *("P(abort),P(commit)", "reject offer,accept offer", "wait,go", "no-go,land"),
+        *("doubt,belief", "other,Belief in commit (%)", "probability of abort,rest", "nein,YES"),
+    ],
+)
+def test_clear_titles_swap_their_columns(titles):
+    table = read_pair(titles)
+    np.testing.assert_allclose(table.probabilities[:, 0], 0.1)
+    assert not any("look swapped" in note for note in table.notes)
+
+
+@pytest.mark.parametrize(
+    "titles",
+    [
+        *("land,go around", "cancel order,keep order", "land,GoAround", "land,wait (go around)"),
+        *("stay out,go in", "hold,go probe", "cancel 7,keep 7", "посадка,go вокруг"),
+    ],
+)
+def test_a_word_within_one_title_gives_only_a_note(titles):
+    table = read_pair(titles)
+    np.testing.assert_allclose(table.probabilities[:, 0], 0.9)
+    assert any("look swapped" in note for note in table.notes)
+    assert any(note.endswith("the belief in a commit") for note in table.notes)
+
+
+@pytest.mark.parametrize(
+    "titles", ["land,hover", "no problem,problem", "cancel order,abort", "accept offer,pass"]
+)
+def test_titles_that_do_not_look_swapped_keep_their_order(titles):
+    table = read_pair(titles)
+    np.testing.assert_allclose(table.probabilities[:, 0], 0.9)
+    assert not any("look swapped" in note for note in table.notes)
+
+
+@pytest.mark.parametrize(
+    ("titles", "verdict"), [("abort,commit", "abort"), ("land,go around", "commit")]
+)
+def test_a_scenario_follows_its_table(tmp_path, titles, verdict):
     path = tmp_path / "beliefs.csv"
-    path.write_text("abort,commit\n" + "0.9,0.1\n" * 4, "utf-8")
+    path.write_text(f"{titles}\n" + "0.9,0.1\n" * 4, "utf-8")
     scenario = tmesh.Scenario(
         agents=4, device="model", evidence=str(path), question={"kind": "transaction"}
     )
-    assert tmesh.run(scenario).answers[0].value.verdict == "abort"
+    assert tmesh.run(scenario).answers[0].value.verdict == verdict

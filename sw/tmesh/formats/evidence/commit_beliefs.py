@@ -1,6 +1,7 @@
 """Reads a scenario's `evidence` table for a transaction, whose titles tell commit from abort."""
 
 import dataclasses
+import itertools
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -28,8 +29,13 @@ _ABORT_WORD = re.compile(
 )
 _NEGATION = re.compile(r"no[nt]?|don'?t")
 
-#: These words may stand beside a bare "no" without changing its meaning.
-_FILLER = re.compile(r"p|prob.*|percent.*|votes?|beliefs?|in|of")
+#: The name of the quantity may stand beside a side's word, as in "belief in commit".
+_QUANTITY = r"p|prob(?:s|a|abilit\w+)?|percent\w*|votes?|beliefs?"
+_FILLER = re.compile(rf"\b(?:in )?(?:{_QUANTITY})(?: in| of)?\b|in %|%")
+
+#: A legend, such as "(0 = no)", names no side.
+_LEGEND = re.compile(r"\d\s*[=:]")
+
 _KNOWN_KEYS = "belief", "commit", "abort"
 
 _NAME_THE_COLUMNS = "title one column 'belief', or two 'commit' and 'abort'"
@@ -39,7 +45,7 @@ _FILL_THE_PAIR = "give the commit and the abort a probability, or keep one colum
 def parse_commit_beliefs(path: Path, text: str, agents: int) -> BeliefTable:
     """Parse each agent's probabilities of a commit and of an abort, in that order.
 
-    One of the two columns suffices. Of two columns with unknown titles, the first is the commit.
+    One of the two columns suffices. Of two, the first is the commit unless the titles are clear.
     Raises `InvalidInput`, with the line, the cause and the fix.
     """
     table, _ = split_belief_table(path, text, agents, 2, _KNOWN_KEYS)
@@ -47,31 +53,65 @@ def parse_commit_beliefs(path: Path, text: str, agents: int) -> BeliefTable:
     agent = find_agent_column(table, 2 if pair else 1)
     free = table.drop_columns(filter(None, [agent]))
     columns = pair or _choose_columns(free)
-    columns = sorted(columns, key=_read_side, reverse=True)
-    if len(columns) == 2 and _read_side(columns[0]) == _read_side(columns[1]) < 0:
-        raise table.blame_header(f"{list_titles(columns)} both mean an abort", _NAME_THE_COLUMNS)
+    if len(columns) == 2:
+        columns = _order_pair(table, *columns)
 
     free.note_unused(columns)
     if columns[0].key not in _KNOWN_KEYS:
-        outcome = "an abort" if _read_side(columns[0]) < 0 else "a commit"
+        outcome = "an abort" if len(columns) == 1 and _read_side(columns[0]) < 0 else "a commit"
         table.add_note(f"column {list_titles(columns[:1])} is read as the belief in {outcome}")
     return read_agent_rows(table, agent, agents, lambda row: _read_row(table, row, columns))
 
 
+def _order_pair(table: Table, first: Column, second: Column) -> list[Column]:
+    """Return the column of the commit, and then that of the abort.
+
+    One word within a longer title is too little to swap them: "go around" may well be the abort.
+    """
+    titles = list_titles([first, second])
+    sides = _read_side(first), _read_side(second)
+    if sides == (-1, -1) and _is_side_word(first):
+        raise table.blame_header(f"{titles} both mean an abort", _NAME_THE_COLUMNS)
+    if sides[0] < sides[1]:
+        if sides == (-1, 1) or _is_side_word(first) or _is_side_word(second):
+            return [second, first]
+        table.add_note(
+            f"the columns {titles} look swapped, but keep their order; "
+            "if the first means an abort, title them 'abort' and 'commit'"
+        )
+    return [first, second]
+
+
 def _read_side(column: Column) -> int:
     """Return 1 if a title means a commit, −1 if it means an abort, and 0 if it is unknown."""
-    # A remark in brackets counts only if the rest tells nothing. A legend, "(0 = no)", never does.
-    phrases = re.split(r"[(\[]", column.title)
-    sides = (_read_phrase(phrase) for phrase in phrases if not re.search(r"\d\s*[=:]", phrase))
+    # A remark in brackets counts only if the rest tells nothing.
+    sides = map(_read_phrase, _split_title(column))
     is_belief = re.fullmatch(r"beliefs?\d*", column.key)
     return next(filter(None, sides), 1 if is_belief else 0)
 
 
-def _read_phrase(phrase: str) -> int:
+def _is_side_word(column: Column) -> bool:
+    """Tell whether a title names a side and nothing else, as "P(abort)" and "no go" do."""
+    words = itertools.chain(*_split_title(column))
+    patterns = _COMMIT_WORD, _ABORT_WORD, _NEGATION
+    is_bare = all(any(pattern.fullmatch(word) for pattern in patterns) for word in words)
+    return is_bare and _read_side(column) != 0
+
+
+def _split_title(column: Column) -> list[list[str]]:
+    """Return the words of a title and of each remark in brackets, without fillers and legends."""
+    phrases = re.split(r"[(\[]", column.title)
+    return [_split_phrase(phrase) for phrase in phrases if not _LEGEND.search(phrase)]
+
+
+def _split_phrase(phrase: str) -> list[str]:
+    words = re.findall(r"[A-Z]?[a-z']+|[A-Z]+(?![a-z])|[^\W_A-Za-z]+|%", phrase)
+    return _FILLER.sub("", " ".join(words).lower()).split()
+
+
+def _read_phrase(words: list[str]) -> int:
     """Return the side that a part of a title names, or 0 for none or both."""
-    words = [word.lower() for word in re.findall(r"[A-Z]?[a-z']+|[A-Z]+(?![a-z])", phrase)]
-    words = [word for word in words if not _FILLER.fullmatch(word)]
-    if words == ["no"]:
+    if [word for word in words if word.isascii() and not word.isdecimal()] == ["no"]:
         return -1
     if {"yes", "no"} <= set(words):
         return 0
