@@ -137,11 +137,11 @@ class Device(TensorCore, ResidentStates, abc.ABC):
 
         X must be Hermitian. Its spectral norm must be below 2, and stay so while the other qubits
         are traced out, from the last to the first. Every density matrix meets that. An `x` from
-        QuTiP or Qiskit is refused if its ``dims`` name subsystems that are not qubits.
+        QuTiP or Qiskit is refused if, by its ``dims``, `keep` would name other subsystems.
         """
         joint = operands.read("x", x, self._q, operands.check_hermitian, *SIZES[1:])
-        require_qubits("x", x)
         kept = blocks.check_kept(keep, count_qubits(joint.order))
+        require_qubits("x", x, kept)
         if joint.order > 4 or len(kept) > 1:
             add = functools.partial(blocks.add_on_core, self) if self._drivers else np.add
             return blocks.trace_blocks(add, joint, kept)
@@ -261,11 +261,11 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         Notes
         -----
         An exact device logs a warning if rounding swallows weak gates, or if a trace drifts by over
-        2⁻⁷ under unitary gates. An `x` whose ``dims`` are not qubits is refused.
+        2⁻⁷ under unitary gates. The ``dims`` of `x` must fit the gates, as in `partial_trace`.
         """
         joint = operands.read("x", x, self._q, operands.check_joint_state, *SIZES[1:])
-        require_qubits("x", x)
         circuit = read_gates(gates, count_qubits(joint.order))
+        require_qubits("x", x, circuit.members)
         return self._joints.apply_gates(circuit, joint).reshape(joint.array.shape)
 
     def evolve_hyperedges(

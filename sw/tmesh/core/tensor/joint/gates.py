@@ -15,7 +15,7 @@ from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.golden.reference import SWAP
 from tmesh.core.tensor.joint.states import FORMAT, MAX_QUBITS
 from tmesh.core.tensor.operands import MatrixOperand
-from tmesh.core.tensor.subsystems import require_qubits
+from tmesh.core.tensor.subsystems import refuse_superoperator
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -107,7 +107,7 @@ def _check_gate(name: str, entry: object, qubits: int) -> tuple[ComplexArray, tu
     if not isinstance(entry, tuple | list) or len(entry) != 2:
         raise InvalidInput(f"{name} must be a matrix and its qubits, such as (u, (0, 2))")
     matrix = checks.complexes_or_nan(name, entry[0])
-    require_qubits(name, entry[0])
+    refuse_superoperator(name, entry[0])
     given = entry[1].tolist() if isinstance(entry[1], np.ndarray) else entry[1]
     if not isinstance(given, tuple | list | range) or len(given) not in (1, 2):
         raise InvalidInput(f"{name} must name one or two qubits, such as (1,) or (0, 2)")
