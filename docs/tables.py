@@ -62,13 +62,18 @@ def run_command(command: str, folder: Path) -> str:
 
 def measure_command(command: str, root: Path) -> Measurement:
     """Run a command, and return its rows with their origin."""
-    project = tomllib.loads((DOCS.parent / "pyproject.toml").read_text(encoding="utf-8"))["project"]
     return {
-        "release": project["version"],
+        "release": read_version(),
         "commit": describe_commit(root),
         "processor": describe_processor(),
         "rows": [line for line in run_command(command, root).splitlines() if line.startswith("| ")],
     }
+
+
+def read_version() -> str:
+    """Return the version of this checkout."""
+    settings = tomllib.loads((DOCS.parent / "pyproject.toml").read_text(encoding="utf-8"))
+    return str(settings["project"]["version"])
 
 
 def describe_processor(cpuinfo: Path = Path("/proc/cpuinfo")) -> str:
@@ -207,14 +212,31 @@ def copy_tables(docs: Path, selectors: Sequence[str], store: Path) -> None:
         raise InvalidInput(f"{store} lacks `{'`, `'.join(missing)}`")
 
 
+def list_stale_tables(docs: Path, selectors: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yield each selected command that an earlier release has measured, with that release.
+
+    A version under development counts as the release that it becomes.
+    """
+    stored = read_store(docs / STORE)
+    present, _, _ = read_version().partition(".dev")
+    for command in select_commands(stored, selectors):
+        release = stored[command]["release"]
+        if release.partition(".dev")[0] != present:
+            yield command, release
+
+
 def main() -> None:
-    """Measure the tables that the arguments select, or copy them from a store."""
+    """Measure the tables that the arguments select, copy them from a store, or list stale ones."""
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
     parser.add_argument("selectors", nargs="*")
     parser.add_argument("--stored", type=Path, help="take the rows from this tables.json")
+    parser.add_argument("--stale", action="store_true", help="list earlier releases' tables")
     # A selector may be an option of a measured command, such as `--soc`.
     arguments, options = parser.parse_known_args()
-    if arguments.stored:
+    if arguments.stale:
+        for command, release in list_stale_tables(DOCS, arguments.selectors + options):
+            print(f"{command}\n    it was measured with T-MESH {release}")
+    elif arguments.stored:
         copy_tables(DOCS, arguments.selectors + options, arguments.stored)
     else:
         measure_tables(DOCS, arguments.selectors + options)

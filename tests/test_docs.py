@@ -321,6 +321,20 @@ def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
         select_commands(commands, ["area"])
 
 
+def test_the_tables_of_earlier_releases_are_listed_as_stale(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    releases = {"area": "0.9.0", "hops": "0.10.0.dev0", "live": "0.10.0", "ties": "0.1.0.dev0"}
+    store = {f"tmesh measure {name}": {"release": release} for name, release in releases.items()}
+    (tmp_path / "tables.json").write_text(json.dumps(store), encoding="utf-8")
+    monkeypatch.setitem(TABLES["main"].__globals__, "DOCS", tmp_path)
+    monkeypatch.setitem(TABLES["main"].__globals__, "read_version", lambda: "0.10.0")
+    for selectors, stale in ([], ["area", "ties"]), (["ties", "live"], ["ties"]):
+        monkeypatch.setattr(sys, "argv", ["tables.py", "--stale", *selectors])
+        TABLES["main"]()
+        assert re.findall(r"tmesh measure (\w+)", capsys.readouterr().out) == stale
+
+
 def test_a_measurement_stores_its_rows_and_origin_and_spares_other_tables(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
