@@ -238,7 +238,7 @@ def decide(
     if number == "next" and not as_json:
         print(f"note: this is number {result.slot.number}", file=sys.stderr)
     print_notes(result, own_frame=frames is not None or as_json)
-    print_result(result, as_json, own_frame=frames is not None)
+    print_result(result, as_json, own_frame=frames is not None, stated=stated)
 
 
 @node.command(context_settings=WITH_NUMBERS)

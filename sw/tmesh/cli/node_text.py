@@ -5,6 +5,7 @@ import json
 import re
 import shlex
 import sys
+import unicodedata
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal
@@ -13,10 +14,12 @@ from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.bitmasks import BYTES
+from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.fusion.transactions.causes import name_possible_causes
+from tmesh.fusion.transactions.kind import Transaction
 from tmesh.fusion.value import is_undecided
 from tmesh.node.client import Client
 from tmesh.node.health import explain_wait
@@ -113,6 +116,8 @@ def parse_words(
         agents = {name: seen.pop(name) for name in list(seen) if name.isdecimal()}
         fields["evidence"] = {"agents": agents, "landmarks": seen}
     evidence = parse_evidence(fields)
+    if isinstance(fields["evidence"], str):
+        return words[0]  # in the caller's spelling
     if kind == "map" and isinstance(evidence, plugs.Sightings):
         return dataclasses.replace(evidence, **view)
     return evidence
@@ -189,12 +194,14 @@ def print_result(
     *,
     named: bool = False,
     own_frame: bool = False,
+    stated: Evidence | None = None,
 ) -> None:
     """Print a node's result on one line: as JSON, or in the command line's syntax for evidence.
 
-    Two options apply unless the output is JSON. `named` puts the slot's name before the value.
+    The options apply unless the output is JSON. `named` puts the slot's name before the value.
     `own_frame` prints the value in this robot's frame instead of the swarm's common frame. It
-    raises `InvalidInput` if the node could not convert the value to that frame.
+    raises `InvalidInput` if the node could not convert the value to that frame. A label or a name
+    of the evidence that the caller has `stated` is printed as the caller gave it.
     """
     fields = describe_result(result)
     if as_json:
@@ -209,6 +216,7 @@ def print_result(
         line = f"provisional, witnesses {result.witnesses}: {line}"
     elif fields["kind"] == "choice":
         line = format_label(result.label)
+    line = format_own_value(fields["value"], stated) or line
     print(escape_controls(f"{format_slot(result.slot)}: {line}" if named else line), flush=True)
 
 
@@ -230,6 +238,21 @@ def format_value(value: Any) -> str:
     if isinstance(value, list):
         return " ".join(map(str, value))
     return "inconclusive" if value is None else format_label(value)
+
+
+def format_own_value(value: Any, stated: Evidence | None) -> str | None:
+    """Format a label or a transaction that the caller has `stated`; return None for other values.
+
+    Only a stranger's text needs quotes, and scripts compare the output with their own text.
+    """
+    if isinstance(stated, Transaction):
+        is_own = isinstance(value, dict) and value.get("name") == stated.name
+        return f"{value['verdict']} {stated.name}" if is_own else None
+    if isinstance(value, str) and isinstance(stated, str | Mapping):
+        labels = [stated] if isinstance(stated, str) else stated
+        spellings = {normalise_label(label): label for label in labels}
+        return spellings.get(unicodedata.normalize("NFC", value))
+    return None
 
 
 def format_spread(kind: str, spread: Sequence[float]) -> str:

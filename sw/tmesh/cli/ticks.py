@@ -10,7 +10,14 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.cli.entry import is_output_lost
-from tmesh.cli.node_text import format_spread, format_value, list_reasons, parse_json, read_swarm
+from tmesh.cli.node_text import (
+    format_own_value,
+    format_spread,
+    format_value,
+    list_reasons,
+    parse_json,
+    read_swarm,
+)
 from tmesh.cli.report.plurals import format_count
 from tmesh.consensus.streams import TickCertificate
 from tmesh.consensus.streams.lineage import Lineage, TrackSummary
@@ -57,7 +64,7 @@ class Tracking:
                         "evidence: the members have changed, and so may their numbers"
                     )
                 self._state(fixed)
-            printer.print_tick(self._describe_tick(tick))
+            printer.print_tick(self._describe_tick(tick), self._evidence)
             if is_output_lost():
                 return
 
@@ -153,12 +160,12 @@ class _TickPrinter:
         self._as_json = as_json
         self._track: str | None = None
 
-    def print_tick(self, fields: Mapping[str, Any]) -> None:
+    def print_tick(self, fields: Mapping[str, Any], stated: Evidence | None = None) -> None:
         track = fields.get("track") or self._track
         if "track" in fields:
             fields = {**fields, "track_changed": track != self._track}
         self._track = track
-        print(json.dumps(fields) if self._as_json else _format_tick(fields), flush=True)
+        print(json.dumps(fields) if self._as_json else _format_tick(fields, stated), flush=True)
 
 
 def _format_track(track: TrackSummary) -> str:
@@ -171,7 +178,7 @@ def _format_track(track: TrackSummary) -> str:
     return text
 
 
-def _format_tick(fields: Mapping[str, Any]) -> str:
+def _format_tick(fields: Mapping[str, Any], stated: Evidence | None = None) -> str:
     generation = f" of generation {fields['generation']}" if fields["generation"] else ""
     state = f"{fields['signers']} signers" if fields["final"] else "not certified"
     state += "" if fields.get("fresh", True) else ", may be old"
@@ -185,6 +192,7 @@ def _format_tick(fields: Mapping[str, Any]) -> str:
 
         state += f", {summarise_levels(fields['value'])}"
     name = f"{format_resource(fields['resource'])}, tick {fields['number']}{generation}"
-    value = format_value(fields.get("own_value", fields["value"]))
+    plain = fields.get("own_value", fields["value"])
+    value = format_own_value(plain, stated) or format_value(plain)
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))
     return escape_controls(f"{name}, {state}: {value}")

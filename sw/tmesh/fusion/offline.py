@@ -1,6 +1,7 @@
 """`tmesh.fuse`: the result that a swarm would certify, without keys or a network."""
 
 import contextlib
+import dataclasses
 import logging
 from collections.abc import Sequence
 from functools import partial
@@ -13,6 +14,7 @@ from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device, match_arithmetic
 from tmesh.fusion.reports import round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
+from tmesh.fusion.value import respell_name
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh.support.progress import report_stage
@@ -116,6 +118,8 @@ def fuse(
         if kind == "frames" and arithmetic is None and device.config.arithmetic == 4:
             log_older_frames()
         fused = collapse(checkpoint)
+    if fused.kind == "transaction":
+        return dataclasses.replace(fused, verdict=respell_name(fused.verdict, *entries))
     if fused.kind != "frames":
         return fused
     fused = explain_frames(fused, len(entries), reports)

@@ -10,7 +10,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kinds import KINDS, AnyKind, find_simple_kind, read_kind
 from tmesh.fusion.robust_mean import check_frames
-from tmesh.fusion.transactions.kind import Ruling, is_ruling_on
+from tmesh.fusion.transactions.kind import Ruling, Transaction, is_ruling_on
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
@@ -141,6 +141,18 @@ def is_commit_of(value: Value, name: str) -> bool:
     if ruling is None or not value.backed:
         return False
     return ruling.verdict == "commit" and is_ruling_on(ruling, name)
+
+
+def respell_name(value: Value, *evidence: object) -> Value:
+    """Give a transaction's `value` the spelling of the first `evidence` that has its name.
+
+    The value keeps its bytes, and so its digest.
+    """
+    if ruling := get_ruling(value):
+        for entry in evidence:
+            if isinstance(entry, Transaction) and is_ruling_on(ruling, entry.name):
+                return dataclasses.replace(value, answer=Ruling(entry.name, ruling.verdict))
+    return value
 
 
 def is_undecided(value: Value) -> bool:

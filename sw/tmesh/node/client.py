@@ -104,7 +104,8 @@ class Client:
         slot: dict[str, Any] = {"resource": resource, "number": number}
         if number != "next":
             slot = _name_slot(resource, number)
-        return parse_certificate(caller._call("decide", **slot, **describe_evidence(evidence)))
+        reply = caller._call("decide", **slot, **describe_evidence(evidence))
+        return parse_certificate(reply, evidence)
 
     def certify_frames(
         self,

@@ -10,10 +10,11 @@ from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_value, to_plain
 from tmesh.fusion.rays import parse_rotation
 from tmesh.fusion.transactions.causes import Undecided, name_possible_causes
-from tmesh.fusion.value import get_ruling, is_undecided
+from tmesh.fusion.value import get_ruling, is_undecided, respell_name
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
@@ -49,8 +50,8 @@ def summarise_final(certificate: Certificate, cause: Undecided | None) -> dict[s
     return row
 
 
-def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
-    """Rebuild a certificate from its JSON object in a reply of the control socket."""
+def parse_certificate(fields: Mapping[str, Any], evidence: Evidence | None = None) -> Certificate:
+    """Rebuild a certificate from the control socket's reply to a call with this `evidence`."""
     certificate = Certificate.decode(bytes.fromhex(fields["certificate"]))
     if not isinstance(certificate, ValueCertificate):
         return certificate
@@ -60,6 +61,7 @@ def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
         own_value = parse_rotation(own_value) if len(own_value) == 4 else np.array(own_value)
     return dataclasses.replace(
         certificate,
+        verdict=respell_name(certificate.verdict, evidence),
         late=late,
         stood=stood,
         warnings=warnings,

@@ -41,6 +41,7 @@ from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable
 from tmesh.fusion.reports import count_kinds, name_kind
 from tmesh.fusion.section import find_cause, measure_spread
 from tmesh.fusion.transactions.causes import Undecided
+from tmesh.fusion.value import respell_name
 from tmesh.node.absences import Absences
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
@@ -177,7 +178,8 @@ class SectionsHost(MeshHost):
         warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive
             certificate = self._own_frame.localise(certificate, evidence)
-        return dataclasses.replace(certificate, late=is_late, warnings=warnings)
+        verdict = respell_name(certificate.verdict, evidence)
+        return dataclasses.replace(certificate, verdict=verdict, late=is_late, warnings=warnings)
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
         if not is_repeatable(evidence):

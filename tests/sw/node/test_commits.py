@@ -67,6 +67,27 @@ async def test_both_checks_accept_only_the_commit_of_their_name(tmp_path, capsys
     assert not dataclasses.replace(paid, act=Act.ATTEST).commits(NAME)
 
 
+@pytest.mark.parametrize("spelling", [NAME, DECOMPOSED_NAME])
+@simulated
+async def test_a_caller_recognises_its_own_name(tmp_path, spelling):
+    own = Transaction(spelling, 0.9)
+    async with running(make_swarm(tmp_path)) as nodes:
+        certificate, *others = await decide_all(nodes, "coin", [own, PAY, PAY, PAY])
+        lost, *_ = await decide_all(nodes, "other coin", [own, RIVAL, RIVAL, RIVAL])
+        signed = await nodes[0].final("coin")
+    through_socket = parse_certificate(describe_result(signed), own)
+    for result in certificate, through_socket, fuse([RIVAL, own, PAY, PAY, PAY]):
+        assert result.value.name.encode() == spelling.encode()
+        assert result.verdict.encoded == fuse([PAY] * 4).verdict.encoded
+        for name in spelling, own.name, NAME:
+            assert result.value.name == name
+            assert (result.value.name != name) is False
+    assert describe_result(certificate)["value"]["name"].encode() == spelling.encode()
+    assert signed.value.name in {own.name}
+    assert {other.value.name.encode() for other in others} == {NAME.encode()}
+    assert lost.value.name != own.name
+
+
 @simulated
 async def test_an_undecided_result_tells_its_cause(tmp_path):
     async with running(make_swarm(tmp_path)) as nodes:

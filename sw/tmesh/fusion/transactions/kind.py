@@ -20,6 +20,28 @@ from tmesh.support.errors import InvalidInput
 CERTAIN = 1 << 16
 
 
+class _Spelling(str):
+    """A name as its caller spelt it, which is not in NFC. It equals that name in any Unicode form.
+
+    Programs compare it with their own text, and also with signed names, which are in NFC.
+    """
+
+    __slots__ = ()
+
+    def __eq__(self, other: object) -> bool:
+        return _compose(self) == _compose(other) if isinstance(other, str) else NotImplemented
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash(_compose(self))
+
+
+def _compose(name: str) -> str:
+    return unicodedata.normalize("NFC", str(name))
+
+
 @dataclasses.dataclass(frozen=True)
 class Transaction:
     """Evidence on whether a transaction should commit.
@@ -28,6 +50,7 @@ class Transaction:
     ----------
     name
         Text of 1 to 64 bytes that identifies the transaction, such as its hexadecimal SHA-256.
+        Agents sign it in Unicode's form NFC, and the caller gets its own spelling back.
     belief
         The probability from 0 to 1 that it should commit. A report rounds it to 16 bits.
 
@@ -42,9 +65,11 @@ class Transaction:
 
     def __post_init__(self) -> None:
         try:
-            object.__setattr__(self, "name", normalise_label(self.name))
+            signed = normalise_label(self.name)
         except InvalidInput as error:
             raise InvalidInput(f"name: {error}") from None
+        is_composed = unicodedata.is_normalized("NFC", self.name)
+        object.__setattr__(self, "name", signed if is_composed else _Spelling(self.name))
         object.__setattr__(self, "belief", checks.real("belief", self.belief))
         if not 0 <= self.belief <= 1:
             raise InvalidInput(f"belief must be from 0 to 1, not {self.belief}")
@@ -60,7 +85,7 @@ class Ruling:
 
 def is_ruling_on(ruling: Ruling, name: str) -> bool:
     """Compare the names in Unicode's NFC. Another implementation may have signed another form."""
-    return unicodedata.normalize("NFC", ruling.name) == unicodedata.normalize("NFC", name)
+    return _compose(ruling.name) == _compose(name)
 
 
 class TransactionKind(Kind[Transaction, float, Ruling]):
@@ -74,7 +99,8 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
     is_repeatable = False
 
     def encode_report(self, evidence: Transaction, author: int) -> bytes:
-        return encode_label(evidence.name) + round(evidence.belief * CERTAIN).to_bytes(3)
+        belief = round(evidence.belief * CERTAIN)
+        return encode_label(_compose(evidence.name)) + belief.to_bytes(3)
 
     def read_report(self, reader: Reader) -> Report[float]:
         name = read_label(reader)
