@@ -226,6 +226,7 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         exact device logs a warning and counts `saturations`. Its results are still valid states.
         It also warns, once, of a state with over 2^f/16 steps, and of weak steps that rounding may
         swallow. In Q(2,16), these are 4,096 steps, and partial swaps by less than 0.018 rad.
+        These warnings are guesses; the `tolerance` of `tmesh.open_core` measures the error.
         """
         operators, qubits = self._read_operator(u), self._read_qubits(states)
         rows = checks.rows("pairs", pairs, 2)
@@ -297,6 +298,10 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         ------
         ValueError
             For a bad gate, state or index, and for a hyperedge whose weight is below 2⁻⁸.
+
+        Notes
+        -----
+        An exact device warns, once, of a state with over 4,096 steps, and of weak gates.
         """
         qubits = self._read_qubits(states)._replace(q=FORMAT)
         rows = check_hyperedges(hyperedges, qubits.rows)

@@ -15,7 +15,16 @@ from tmesh.core.tensor import packing
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.packing import Spectra
-from tmesh.core.tensor.pairs import describe_drift, mark_strays, refuse_pair, run_pairs
+from tmesh.core.tensor.pairs import (
+    MAX_WEAK_STEPS,
+    WEAK,
+    are_all_weak,
+    count_steps,
+    describe_drift,
+    mark_strays,
+    refuse_pair,
+    run_pairs,
+)
 from tmesh.core.tensor.results import convert_matrices, refuse_vanished, warn_once
 from tmesh.core.tensor.rounding import Rounding, TriangleBatch
 from tmesh.core.tensor.sized_spectra import ENGINE_SIZES
@@ -70,7 +79,8 @@ class FixedMatrices:
     def evolve_pairs(
         self, u: MatrixOperand, states: MatrixOperand, pairs: IntArray, repeats: int
     ) -> ComplexArray:
-        operators = to_plain(self._choose_rounding(Opcode.EVOLVE, u.rows).round_operators(u))
+        steps = count_steps(pairs, repeats)
+        operators, is_weak = self._round_sweep(u, steps)
         rounding = self._choose_rounding(Opcode.EVOLVE, max(states.rows, len(pairs) * repeats))
         qubits = rounding.round_triangles(states)
         if repeats:
@@ -85,7 +95,7 @@ class FixedMatrices:
                     "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
                     "may be wrong: ask for fewer repeats in each call"
                 )
-            warn_once(self._warnings, describe_drift(u.array, pairs, repeats, self._q))
+            warn_once(self._warnings, describe_drift(is_weak, steps, self._q))
         return rounding.convert_triangles(qubits)
 
     def purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
@@ -144,6 +154,16 @@ class FixedMatrices:
     def _solve_few(self, x: MatrixOperand, vectors: bool, entropy: bool) -> Spectra | None:
         """Take a short cut for the spectra of a few matrices, or return None."""
         return None
+
+    def _round_sweep(self, u: MatrixOperand, steps: int) -> tuple[IntArray, bool]:
+        """Return the rounded operators, and whether they are too weak for so many `steps`."""
+        rounding = self._choose_rounding(Opcode.EVOLVE, u.rows)
+        share = WEAK * self._q.lsb
+        if steps > MAX_WEAK_STEPS / self._q.lsb and not u.is_shared:
+            operators, weak_gates = rounding.round_gates(u, share)
+            return to_plain(operators), weak_gates > 0
+        # Many short calls lose as much as a long one.
+        return to_plain(rounding.round_operators(u)), are_all_weak(u.array, share)
 
     def _run_pairs(self, *work: Any) -> tuple[IntArray, int, int]:
         if not self._device.has_command(Opcode.EVOLVE):

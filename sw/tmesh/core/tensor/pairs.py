@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.tensor.operands import find_state_limit
@@ -23,13 +23,26 @@ PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, 
 #: The most steps of one state in a call, as shares of 2^f: of any operators, and with a weak one.
 MAX_STEPS, MAX_WEAK_STEPS = 1 / 16, 1 / 128
 
-#: A weak operator has less than so many LSB of its squared norm beside the identity.
+#: A weak operator has less than so many LSB of its squared norm beside the identity, or beside the
+#: nearest product of operators on single qubits.
 WEAK = 16
 
+#: A smaller share of an operator's squared norm is the noise of float64.
+NOISE = 1e-14
+
+#: Keeps the matrix 0 from a division by 0.
+_TINY = np.finfo(np.float64).tiny
+
+#: The remedy for a warning that is only a guess.
+MEASURE = "measure the error with open_core(tolerance=…)"
+
 _SWALLOWED = (
-    "u is so close to the identity that rounding may swallow its effect: "
-    "take fewer and stronger steps, or compare with the device reference"
+    "u is so close to the identity, or to rotations of single qubits, that rounding may swallow "
+    f"the difference: take fewer and stronger steps, or {MEASURE}"
 )
+
+#: The flat entries of a ⊗ b, in the order of the outer product of the flat a and b.
+REALIGNED = np.arange(16).reshape(2, 2, 2, 2).swapaxes(1, 2).reshape(4, 4)
 
 
 def find_levels(pairs: IntArray, states: int) -> IntArray:
@@ -151,22 +164,23 @@ def mark_strays(states: IntArray, q: Q) -> BoolArray:
     return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
 
 
-def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str | None:
-    """Return a warning if a call lies beyond the range in which rounding errors stay small."""
-    steps, u = int(np.bincount(pairs.ravel()).max()) * repeats, u.reshape(-1, 4, 4)
-    share = WEAK * q.lsb
-    if steps > MAX_WEAK_STEPS / q.lsb:
-        is_weak = mark_weak(u, share).any()
-    else:  # many short calls lose as much as a long one
-        is_weak = mark_weak(u[:1], share).all() and mark_weak(u, share).all()
-    if is_weak:
-        return f"evolve_pairs: {_SWALLOWED}"
-    if steps > MAX_STEPS / q.lsb:
-        return (
-            f"evolve_pairs: a state takes over {MAX_STEPS / q.lsb:.0f} steps, whose rounding "
-            "errors may add up: compare with the device reference"
-        )
-    return None
+def count_steps(groups: IntArray, repeats: int) -> int:
+    """Return the most steps of one state, in `repeats` passes over pairs or hyperedges."""
+    return int(np.bincount(groups.ravel()).max(initial=0)) * repeats
+
+
+def describe_drift(is_weak: bool, steps: int, q: Q) -> str | None:
+    """Return a warning if `evolve_pairs` leaves the range in which rounding errors stay small."""
+    return f"evolve_pairs: {_SWALLOWED}" if is_weak else describe_long_run("evolve_pairs", steps, q)
+
+
+def describe_long_run(call: str, steps: int, q: Q) -> str | None:
+    """Return a warning if a state takes too many `steps` in one `call`."""
+    if steps <= (limit := MAX_STEPS / q.lsb):
+        return None
+    return (
+        f"{call}: a state takes over {limit:.0f} steps, whose rounding errors may add up: {MEASURE}"
+    )
 
 
 def describe_weak_step(call: str, u: ComplexArray, q: Q) -> str | None:
@@ -176,7 +190,7 @@ def describe_weak_step(call: str, u: ComplexArray, q: Q) -> str | None:
     the root of a mixed state, are no steps of a loop.
     """
     share = WEAK * q.lsb
-    if _is_weak_gate(u.flat[:16].tobytes(), share) and mark_weak(u.reshape(-1, 4, 4), share).all():
+    if _is_weak_gate(u.flat[:16].tobytes(), share) and are_all_weak(u, share):
         return f"{call}: {_SWALLOWED}"
     return None
 
@@ -184,19 +198,61 @@ def describe_weak_step(call: str, u: ComplexArray, q: Q) -> str | None:
 @functools.lru_cache
 def _is_weak_gate(entries: bytes, share: float) -> bool:
     """Tell whether a matrix is weak, and nearly keeps a state's norm. Loops repeat gates."""
-    u = np.frombuffer(entries, np.complex128).reshape(1, 4, 4)
-    return bool(mark_weak(u, share)[0] and abs(u[0, 0, 0]) > 0.9)
+    u = np.frombuffer(entries, np.complex128)
+    return _is_weak_operator(entries, share) and bool(np.linalg.norm(u) / 2 > 0.9)
+
+
+@functools.lru_cache
+def _is_weak_operator(entries: bytes, share: float) -> bool:
+    return bool(_mark_rows(np.frombuffer(entries, np.complex128), share))
+
+
+def are_all_weak(u: ComplexArray, share: float) -> bool:
+    """Tell whether all operators are weak, apart from any rotations beside a weak interaction."""
+    if u.size == 16:
+        return _is_weak_operator(u.tobytes(), share)
+    if not u.size or _measure_interactions(u.flat[:16]) >= share:
+        return False
+    if mark_weak(u, share).all():
+        return True
+    return bool(NOISE < _measure_interactions(u.reshape(-1, 16)).max() < share)
 
 
 def mark_weak(u: ComplexArray, share: float) -> BoolArray:
-    """Mark the operators (m, 4, 4) that are almost, but not exactly, multiples of the identity.
+    """Mark the operators (m, 4, 4) that have an effect which rounding may swallow.
 
-    The rest has less than that `share` of their squared norm.
+    Those are almost, but not exactly, a multiple of the identity or a product a ⊗ b. The rest has
+    less than that `share` of their squared norm.
     """
-    parts = np.ascontiguousarray(u).reshape(-1, 16).view(np.float64)
-    square = np.einsum("ij,ij->i", parts, parts)
-    rest = square - abs(np.einsum("ijj->i", u)) ** 2 / 4
-    return np.asarray((rest > 1e-14 * square) & (rest < share * square))
+    return _mark_rows(u.reshape(-1, 16), share)
+
+
+def _mark_rows(rows: ComplexArray, share: float) -> BoolArray:
+    square = _add_squares(rows)
+    rest = square - abs(np.einsum("...i->...", rows[..., ::5])) ** 2 / 4
+    is_weak = np.asarray((rest > NOISE * square) & (rest < share * square))
+    if is_weak.all():
+        return is_weak
+    interactions = _measure_interactions(rows)
+    return is_weak | (interactions > NOISE) & (interactions < share)
+
+
+def _measure_interactions(rows: ComplexArray) -> FloatArray:
+    """Return half the linear entropy of the Schmidt coefficients of flat operators (..., 16).
+
+    Rotations of single qubits do not change it. Near a product a ⊗ b, it is the share of the
+    squared norm that lies beside that product.
+    """
+    realigned = rows.take(REALIGNED, axis=-1)
+    gram = realigned @ realigned.conj().mT
+    total = _add_squares(rows) ** 2
+    return (total - _add_squares(gram.reshape(rows.shape))) / (2 * total + _TINY)
+
+
+def _add_squares(rows: ComplexArray) -> FloatArray:
+    parts = np.ascontiguousarray(rows).view(np.float64)
+    squares: FloatArray = np.vecdot(parts, parts)
+    return squares
 
 
 def _select(operators: IntArray, rows: IntArray) -> IntArray:

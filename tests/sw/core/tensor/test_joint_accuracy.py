@@ -222,3 +222,82 @@ def test_a_loop_of_single_weak_steps_warns_once(device, caplog, call):
     for u in weak, weak, [weak, weak.T]:
         getattr(device, call)(u, *operands)
     assert caplog.text.count(f"{call}: u is so close to the identity") == 1
+
+
+FAINT_SPINS = [polarise_spin(1, 0.1), polarise_spin(1, -0.1)]
+
+#: Each call that takes gates on two qubits, with its arguments for some repeats of one gate.
+REPEATING_CALLS = {
+    "evolve_pairs": lambda u, repeats: (u, FAINT_SPINS, [(0, 1)], repeats),
+    "evolve_hyperedges": lambda u, repeats: ([(u, (0, 1))], FAINT_SPINS, [(0, 1)], repeats),
+    "apply_gates": lambda u, repeats: ([(u, (0, 1))] * repeats, np.kron(*FAINT_SPINS)),
+    "evolve": lambda u, repeats: ([u] * repeats, *FAINT_SPINS),
+    "conjugate": lambda u, repeats: ([u] * repeats, np.kron(*FAINT_SPINS)),
+}
+
+
+def swap_in_field(angle, field):
+    return np.diag(np.exp(-1j * field * np.array([1, 0, 0, -1]))) @ expm(1j * angle * SWAP)
+
+
+@pytest.mark.parametrize("field", [0, 0.05, 0.3, 1])
+def test_a_field_hides_no_swallowed_exchange(device, caplog, field):
+    def exchange(angle, repeats):
+        spins = device.evolve_pairs(swap_in_field(angle, field), FAINT_SPINS, [(0, 1)], repeats)
+        return abs(tmesh.bloch(spins)[0, 2] - 0.1 * np.cos(2 * angle) ** repeats)
+
+    assert exchange(0.1, 25) < 1e-3
+    assert not caplog.records
+    assert exchange(0.008, 4000) > 0.02
+    assert "may swallow" in caplog.text
+
+
+@pytest.mark.parametrize("call", REPEATING_CALLS)
+@pytest.mark.parametrize("repeats", [1, 9])
+def test_every_call_finds_a_weak_interaction_in_a_field(device, caplog, call, repeats):
+    for angle in 0, 0.1:
+        getattr(device, call)(*REPEATING_CALLS[call](swap_in_field(angle, 1), repeats))
+    assert not caplog.records
+    getattr(device, call)(*REPEATING_CALLS[call](swap_in_field(2e-5, 1), repeats))
+    assert "swallow" in caplog.text
+
+
+@pytest.mark.parametrize("count", [3, 200])
+@pytest.mark.parametrize(("angle", "is_weak"), [(0, False), (0.017, True), (0.019, False)])
+def test_rotations_before_and_after_a_swap_do_not_move_its_limit(
+    device, caplog, count, angle, is_weak
+):
+    rotations = unitary_group.rvs(2, 4 * count, random_state=count).reshape(count, 4, 2, 2)
+    u = [np.kron(a, b) @ expm(1j * angle * SWAP) @ np.kron(c, d) for a, b, c, d in rotations]
+    pairs = np.arange(2 * count).reshape(-1, 2)
+    for repeats in 1, 600:
+        with tmesh.open_core() as core:
+            caplog.clear()
+            core.evolve_pairs(u, FAINT_SPINS * count, pairs, repeats)
+        assert bool(caplog.records) == is_weak
+
+
+@pytest.mark.parametrize("call", ["evolve_pairs", "evolve_hyperedges"])
+@pytest.mark.parametrize(("angle", "is_weak"), [(0.008, True), (0.1, False)])
+def test_rotations_as_separate_gates_hide_no_weak_interaction(device, caplog, call, angle, is_weak):
+    gates = [swap_in_field(0, 1), swap_in_field(angle, 0)]
+    if call == "evolve_pairs":
+        device.evolve_pairs(gates, FAINT_SPINS, [(0, 1)] * 2, 100)
+    else:
+        device.evolve_hyperedges([(u, (0, 1)) for u in gates], FAINT_SPINS, [(0, 1)], 100)
+    assert ("may swallow" in caplog.text) == is_weak
+
+
+@pytest.mark.parametrize("call", ["evolve_pairs", "evolve_hyperedges"])
+def test_a_state_with_over_4096_steps_gets_one_warning(device, caplog, call):
+    for repeats, warnings in (4096, 0), (4097, 1), (5000, 1):
+        getattr(device, call)(*REPEATING_CALLS[call](swap_in_field(0.1, 1), repeats))
+        assert len(caplog.records) == caplog.text.count(f"{call}: a state takes over") == warnings
+
+
+def test_the_steps_of_a_state_add_up_over_its_hyperedges(device, caplog):
+    gates = [(swap_in_field(0.1, 1), pair) for pair in [(0, 1), (1, 2)]]
+    device.evolve_hyperedges(gates, FAINT_SPINS * 3, [(0, 1, 2), (3, 4, 5)], 2049)
+    assert not caplog.records
+    device.evolve_hyperedges(gates, FAINT_SPINS * 3, [(0, 1, 2), (2, 3, 4)], 2049)
+    assert "over 4096 steps" in caplog.text

@@ -88,6 +88,18 @@ def test_a_gate_is_weak_by_its_angle_whatever_its_phase_and_norm():
     assert np.array_equal(rounded, PLAIN.round_operators(matrices))
 
 
+def test_the_kernel_finds_each_weak_interaction_between_rotations():
+    rng = np.random.default_rng(0)
+    angles = [0, 2e-7, 1e-4, 0.09, 0.11, 0.7] * 50
+    rotations = unitary_group.rvs(2, 4 * len(angles), random_state=rng).reshape(-1, 4, 2, 2)
+    gates = [
+        (np.kron(a, b) @ expm(1j * angle * np.diag([1, -1, -1, 1])) @ np.kron(c, d), (0, 1))
+        for angle, (a, b, c, d) in zip(angles, rotations, strict=True)
+    ]
+    matrices = read_gates(gates, 2).matrices
+    assert COMPILED.round_gates(matrices, 0.01)[1] == PLAIN.round_gates(matrices, 0.01)[1] == 150
+
+
 @pytest.mark.parametrize("angle", [1e-7, np.arcsin(0.1)])
 def test_gates_at_a_limit_of_weakness_count_as_in_numpy(angle):
     for phase in np.linspace(0, 1, 20):

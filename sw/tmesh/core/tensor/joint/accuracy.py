@@ -16,7 +16,7 @@ from tmesh.core.tensor.golden.reference import dagger, trace
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, count_qubits, round_states
 from tmesh.core.tensor.operands import STATE_DRIFT
-from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, WEAK
+from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, MEASURE, WEAK, are_all_weak, describe_long_run
 
 #: A result gets a warning beyond this trace distance from the exact one.
 MAX_DISTANCE = 0.01
@@ -52,8 +52,9 @@ def describe_circuit_error(
     operators = gates.matrices.array
     size = x.shape[-1]
     is_short = len(operators) <= FEW_GATES
-    has_many_weak = 4 * weak_gates > len(operators)
     if weak_gates or not is_short:
+        is_all_weak = _lacks_strong_gates(gates, weak_gates, count_qubits(size))
+        has_many_weak = is_all_weak or 4 * weak_gates > len(operators)
         product = _multiply_gates(gates, size)
         exact = product @ x @ dagger(product)
         if (distance := _measure_large_distance(y - exact)) > MAX_DISTANCE:
@@ -71,16 +72,21 @@ def describe_circuit_error(
     return None
 
 
-def describe_weak_hyperedges(
-    gates: GateOperand, weak_gates: int, hyperedges: IntArray, repeats: int
+def describe_hyperedge_drift(
+    gates: GateOperand, weak_gates: int, qubits: int, steps: int
 ) -> str | None:
     """Return a warning by the rule of `pairs.describe_drift`. Float64 would be too slow here."""
-    if not weak_gates:
-        return None
-    visits = int(np.bincount(hyperedges.ravel()).max()) * repeats
-    if weak_gates < len(gates.pairs) and weak_gates * visits <= MAX_WEAK_STEPS / FORMAT.lsb:
-        return None
-    return f"evolve_hyperedges: gates are so weak that rounding may swallow their effect: {_ADVICE}"
+    has_many_weak = weak_gates * steps > MAX_WEAK_STEPS / FORMAT.lsb
+    if has_many_weak or _lacks_strong_gates(gates, weak_gates, qubits):
+        return (
+            "evolve_hyperedges: gates are so weak that rounding may swallow their effect: "
+            f"take fewer and stronger gates, or {MEASURE}"
+        )
+    return describe_long_run("evolve_hyperedges", steps, FORMAT)
+
+
+def _lacks_strong_gates(gates: GateOperand, weak_gates: int, qubits: int) -> bool:
+    return weak_gates > 0 and are_all_weak(gates.matrices.array, find_weak_share(qubits))
 
 
 def _multiply_gates(gates: GateOperand, size: int) -> ComplexArray:

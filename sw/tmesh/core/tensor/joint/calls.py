@@ -11,7 +11,7 @@ from tmesh.core.tensor.joint import accuracy
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand
-from tmesh.core.tensor.pairs import mark_strays
+from tmesh.core.tensor.pairs import count_steps, mark_strays
 from tmesh.core.tensor.results import warn_once
 from tmesh.core.tensor.rounding import Rounding
 
@@ -54,14 +54,16 @@ class FixedJoints:
         self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
         rounding = self._choose_rounding()
-        rounded, weak_gates = _round_gates(rounding, gates, hyperedges.shape[1])
+        size = hyperedges.shape[1]
+        rounded, weak_gates = _round_gates(rounding, gates, size)
         qubits = rounding.round_triangles(states)
         if repeats:
             connected = joint.connect_gates(rounded)
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
-            message = accuracy.describe_weak_hyperedges(gates, weak_gates, hyperedges, repeats)
+            steps = count_steps(hyperedges, repeats)
+            message = accuracy.describe_hyperedge_drift(gates, weak_gates, size, steps)
             warn_once(self._warnings, message)
         return rounding.convert_triangles(qubits)
 

@@ -10,14 +10,18 @@ from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.operands import MatrixOperand, Rule
-from tmesh.core.tensor.pairs import mark_weak
+from tmesh.core.tensor.pairs import NOISE, REALIGNED, mark_weak
 from tmesh.core.tensor.rounding import Rounding
 from tmesh.core.tensor.tuned import joint_states, screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
     Matrix,
     add_squares,
     block_diagonal,
+    build_matrix,
+    dagger,
     list_parts,
+    matmul,
+    mirror,
     read_matrix,
     read_triangle,
     scale,
@@ -115,7 +119,13 @@ def _gates(one: Real, share: Real, u: BatchRow, rounded: BatchRow, marks: BatchR
     square = add_squares(list_parts(given))
     trace = [sum(given[i][i][part] for i in range(4)) for part in (0, 1)]
     is_near_identity = square - add_squares(trace) * 0.25 <= share * square
-    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_near_identity)
+    realigned = build_matrix(4, lambda i, j: given[REALIGNED[i, j] // 4][REALIGNED[i, j] % 4])
+    gram = mirror(matmul(realigned, dagger(realigned)))
+    total = square * square
+    rest = (total - add_squares(list_parts(gram))) * 0.5
+    is_near_product = (rest > NOISE / 2 * total) & (rest <= share * total)
+    is_near = is_near_identity | is_near_product
+    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_near)
 
 
 @for_each_row
