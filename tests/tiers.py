@@ -27,6 +27,7 @@ COMMISSION = (
     "sw/core/isa",
     "sw/core/tensor",
     "sw/core/devices/test_core.py",
+    "sw/core/devices/test_tolerance.py",
     # The protocol
     "sw/fusion/transactions",
     "sw/cli/test_run_transaction.py",

@@ -41,7 +41,13 @@ if TYPE_CHECKING:
     from tmesh.node.node import Node
     from tmesh.simulation.swarm import Scenario
     from tmesh.simulation.swarm import run as run
-    from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
+    from tmesh.support.errors import (
+        InvalidInput,
+        LinkError,
+        NotSupported,
+        TMeshError,
+        ToleranceExceeded,
+    )
 
 __all__ = [
     "Attitude",
@@ -67,6 +73,7 @@ __all__ = [
     "Sightings",
     "TMeshError",
     "TensorEngine",
+    "ToleranceExceeded",
     "Trail",
     "TrailMap",
     "Transaction",

@@ -13,6 +13,7 @@
     │   └── CorruptJournal              damage to a journal that no interrupted write explains
     ├── FileError (OSError)             a result, journal or cache that cannot be read or written
     ├── NotSupported (RuntimeError)     a block that this configuration lacks
+    │   └── ToleranceExceeded           a core's result that is too far from that of float64
     ├── EngineError (RuntimeError)      a core that refuses a command, or has the wrong build
     │   └── WrongBits                   a device whose result differs from that of `model`
     ├── LinkError (ConnectionError)     a board that is gone or does not answer
@@ -87,6 +88,10 @@ class FileError(TMeshError, OSError):
 
 class NotSupported(TMeshError, RuntimeError):
     """The configuration or installation lacks the block or package that a call needs."""
+
+
+class ToleranceExceeded(NotSupported):
+    """A result is further from that of float64 than the `tolerance` of `tmesh.open_core` allows."""
 
 
 class EngineError(TMeshError, RuntimeError):

@@ -11,8 +11,10 @@ import numpy.typing as npt
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices import TIMEOUT, create_device, is_board
 from tmesh.core.devices.interface import Device, DeviceInfo
+from tmesh.core.devices.tolerance import ToleranceCheck
 from tmesh.core.numeric import ComplexArray, FloatArray
 from tmesh.core.tiers import PRESENT_ARITHMETIC, PRESENT_CONFIG
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
 _DEVICE = re.compile(r"model|verilator|netlist|(netlist|serial|udp|pynq):.+")
@@ -31,7 +33,7 @@ def _forward(
     def call(
         self: "TensorEngine", /, *arguments: Arguments.args, **named: Arguments.kwargs
     ) -> Result:
-        result: Result = getattr(self._require_open(), method.__name__)(*arguments, **named)
+        result: Result = self._run_call(method.__name__, arguments, named)
         return result
 
     return call
@@ -44,11 +46,13 @@ class TensorEngine:
     be a QuTiP ``Qobj`` or a Qiskit operator. Results are complex128 or float64.
 
     Bad input raises ``ValueError``. A call raises `NotSupported` if the engine lacks its command or
-    the room for it. The core stays usable after both. Threads may share it: their calls take turns.
+    the room for it, and `ToleranceExceeded` if a result is beyond the core's `tolerance`. The core
+    stays usable after each. Threads may share it: their calls take turns.
     """
 
-    def __init__(self, device: Device) -> None:
+    def __init__(self, device: Device, tolerance: float | None = None) -> None:
         self._device = device
+        self._check = None if tolerance is None else ToleranceCheck(device, tolerance)
         self._is_closed = False
         device._refuses_fallbacks = True
 
@@ -87,7 +91,7 @@ class TensorEngine:
 
     @functools.wraps(Device.evolve)
     def evolve(self, *arguments: Any, **named: Any) -> Any:
-        return self._require_open().evolve(*arguments, **named)
+        return self._run_call("evolve", arguments, named)
 
     @property
     def info(self) -> DeviceInfo:
@@ -109,6 +113,12 @@ class TensorEngine:
         self._is_closed = True
         self._device.close()
 
+    def _run_call(self, call: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        device = self._require_open()
+        if self._check is None:
+            return getattr(device, call)(*arguments, **named)
+        return self._check.run_call(call, arguments, named)
+
     def _require_open(self) -> Device:
         """Return the device. A closed `model` would still compute, unlike any other device."""
         if self._is_closed:
@@ -122,6 +132,7 @@ def open_core(
     *,
     trace: str | Path | None = None,
     timeout: float = TIMEOUT,
+    tolerance: float | None = None,
 ) -> TensorEngine:
     """Open a tensor engine. Close it after use, or use it as a context manager.
 
@@ -139,11 +150,16 @@ def open_core(
         The path of a waveform file, .vcd or .fst, for ``verilator`` to write.
     timeout
         The seconds for which a board may be silent.
+    tolerance
+        If given, the host repeats each call in float64, which takes much longer. The call raises
+        `ToleranceExceeded` if a result is further off than this. The distance is the trace
+        distance for states, the residual ‖Xv − λv‖ for eigenvectors, and else the largest
+        difference. Errors that add up over several calls escape this check.
 
     Raises
     ------
     InvalidInput
-        For an unknown device or engine, or a bad `trace`.
+        For an unknown device or engine, or a bad `trace` or `tolerance`.
     NotSupported
         If the engine, or the board's bitstream, is no tensor engine.
     LinkError
@@ -160,6 +176,8 @@ def open_core(
             "device must be model, verilator, netlist, serial:PATH, udp:HOST or pynq:BITSTREAM, "
             f"not {device!r}"
         )
+    if tolerance is not None:
+        tolerance = checks.positive("tolerance", tolerance)
     if engine is None and not is_board(device):
         engine = PRESENT_CONFIG
     if engine is not None:
@@ -172,7 +190,7 @@ def open_core(
         raise
     # Only the host tells this version from the bitstream's. Fusions on the core now default to it.
     opened.config = opened.config.with_arithmetic(PRESENT_ARITHMETIC)
-    return TensorEngine(opened)
+    return TensorEngine(opened, tolerance)
 
 
 def unwrap_core(device: TensorEngine | Other) -> Device | Other:

@@ -1,0 +1,114 @@
+"""The check behind the `tolerance` of `tmesh.open_core`: each call runs again in float64."""
+
+import inspect
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.devices.interface import Device
+from tmesh.core.devices.reference import ReferenceDevice
+from tmesh.core.numeric import ComplexArray, FloatArray, Q
+from tmesh.core.tensor.golden.reference import dagger, trace
+from tmesh.core.tensor.joint.accuracy import find_weak_share
+from tmesh.core.tensor.joint.gates import read_gates
+from tmesh.core.tensor.joint.states import MAX_QUBITS, count_qubits
+from tmesh.core.tensor.operands import STATE_DRIFT
+from tmesh.core.tensor.pairs import count_steps, mark_weak
+from tmesh.support import checks
+from tmesh.support.errors import ToleranceExceeded
+
+#: These calls take other matrices too, so their results need not be states.
+_GENERAL_CALLS = "kron", "conjugate", "partial_trace"
+
+#: These calls divide their states by a weight.
+_NORMALISING_CALLS = "evolve", "evolve_pairs", "evolve_hyperedges"
+
+#: The distances of a batch, by the name of their measure.
+_Distances = list[tuple[str, FloatArray]]
+
+
+class ToleranceCheck:
+    """Runs a call on `device` and on the float64 device, and compares their results."""
+
+    def __init__(self, device: Device, tolerance: float) -> None:
+        self._device = device
+        self._reference = ReferenceDevice(device.config)
+        self._tolerance = tolerance
+
+    def run_call(self, call: str, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        """Return the device's result, or raise `ToleranceExceeded`."""
+        method: Callable[..., Any] = getattr(self._device, call)
+        saturations = self._device.saturations
+        result = method(*arguments, **named)
+        has_overflowed = self._device.saturations > saturations
+        exact = getattr(self._reference, call)(*arguments, **named)
+        distances = _measure_distances(call, result, exact)
+        distance, measure = max((batch.max(initial=0), name) for name, batch in distances)
+        if distance <= self._tolerance:
+            return result
+        if has_overflowed:
+            cause = "rounding drove a result out of its range"
+        else:
+            operands = inspect.signature(method).bind(*arguments, **named).arguments
+            cause = _guess_cause(call, operands, result, self._device.config.q)
+        raise ToleranceExceeded(
+            f"{call}: a result errs by the {measure} {distance:.3g}, beyond the tolerance "
+            f"{self._tolerance:g}; the likely cause is that {cause}"
+        )
+
+
+def _measure_distances(call: str, result: Any, exact: Any) -> _Distances:
+    if call == "eigh":
+        values, vectors = result
+        exact_values, exact_vectors = exact
+        # The eigenvectors of close eigenvalues are arbitrary, but their residual is not.
+        x = exact_vectors * exact_values[..., None, :] @ dagger(exact_vectors)
+        residuals = np.linalg.norm(x @ vectors - vectors * values[..., None, :], axis=-2)
+        return [("difference", abs(values - exact_values)), ("residual", residuals)]
+    if isinstance(result, tuple):
+        parts = zip(result, exact, strict=True)
+        return [distance for part in parts for distance in _measure_distances(call, *part)]
+    errors = result - exact
+    if not np.iscomplexobj(result):
+        return [("difference", abs(errors))]
+    is_state = _mark_states(exact) if call in _GENERAL_CALLS else np.True_
+    trace_norms = np.linalg.svd(errors[is_state], compute_uv=False).sum(axis=-1)
+    return [("trace distance", trace_norms / 2), ("difference", abs(errors[~is_state]))]
+
+
+def _mark_states(x: ComplexArray) -> Any:
+    """Mark the matrices that are density matrices with a trace of at most 1, up to their drift."""
+    is_hermitian = abs(x - dagger(x)).max(axis=(-2, -1)) <= STATE_DRIFT
+    is_positive = np.linalg.eigvalsh(x)[..., 0] >= -STATE_DRIFT
+    return is_hermitian & is_positive & (trace(x).real <= 1 + STATE_DRIFT)
+
+
+def _guess_cause(call: str, operands: Mapping[str, Any], result: Any, q: Q) -> str:
+    """Name the likely cause of an error, from the `operands` that the device has accepted."""
+    u, qubits, steps = _read_steps(call, operands, result)
+    if steps > 1 and mark_weak(u, find_weak_share(qubits)).any():
+        return "rounding swallows weak gates: take fewer and stronger ones"
+    is_unitary = np.allclose(dagger(u) @ u, np.eye(4), atol=STATE_DRIFT)
+    if call in _NORMALISING_CALLS and not is_unitary:
+        return "the division by a small weight magnifies the rounding errors"
+    if steps > 1:
+        return f"the rounding errors of {steps:,} gates add up"
+    return f"the tolerance is too fine for the core, which rounds each entry to {q.lsb:.2g}"
+
+
+def _read_steps(
+    call: str, operands: Mapping[str, Any], result: Any
+) -> tuple[ComplexArray, int, int]:
+    """Return a call's operators, the qubits that it joins, and the most operators on one state."""
+    repeats = int(operands.get("repeats", 1))
+    if "gates" in operands:
+        u = read_gates(operands["gates"], MAX_QUBITS).matrices.array
+        if call == "apply_gates":
+            return u, count_qubits(result.shape[-1]), len(u)
+        hyperedges = checks.integers("hyperedges", operands["hyperedges"])
+        return u, hyperedges.shape[-1], len(u) * count_steps(hyperedges, repeats)
+    u = checks.complexes_or_nan("u", operands.get("u", np.eye(4)))
+    if call == "evolve_pairs":
+        return u, 2, count_steps(checks.integers("pairs", operands["pairs"]), repeats)
+    return u, 2, 1
