@@ -98,9 +98,15 @@ def plan_in_qulacs(gates: Circuit, x: ComplexArray) -> PlannedPeer:
 
 
 def plan_in_aer(gates: Circuit, x: ComplexArray) -> PlannedPeer:
-    """Run the method ``density_matrix`` in float32. Its result has the time of the C++ alone."""
+    """Run the method ``density_matrix`` in float32, by Aer's C++ alone.
+
+    `AerSimulator.run` would add the circuit's conversion, and hide its work in another thread.
+    """
     from qiskit import QuantumCircuit
     from qiskit_aer import AerSimulator
+    from qiskit_aer.backends.aer_compiler import assemble_circuits, generate_aer_config
+    from qiskit_aer.backends.backend_utils import cpp_execute_circuits
+    from qiskit_aer.backends.controller_wrappers import aer_controller_execute
 
     qubits = count_qubits(len(x))
     circuit = QuantumCircuit(qubits)
@@ -109,9 +115,11 @@ def plan_in_aer(gates: Circuit, x: ComplexArray) -> PlannedPeer:
         circuit.unitary(u, [qubits - 1 - j, qubits - 1 - i])
     circuit.save_density_matrix()
     simulator = AerSimulator(method="density_matrix", precision="single", max_parallel_threads=1)
+    assembled, _ = assemble_circuits([circuit])
+    config = generate_aer_config([circuit], simulator.options, shots=1)
     return PlannedPeer(
-        lambda: simulator.run(circuit, shots=1).result().results[0],
-        lambda result: np.asarray(result.data.density_matrix),
+        functools.partial(cpp_execute_circuits, aer_controller_execute(), assembled, None, config),
+        lambda output: np.asarray(output["results"][0]["data"]["density_matrix"]),
     )
 
 

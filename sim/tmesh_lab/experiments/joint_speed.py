@@ -27,12 +27,11 @@ ENGINES = "ecpix5-tensor", "ulx3s-25f-tensor"
 
 MODEL = "`model`"
 BOARD = "the board with its host"
-_AER = "Qiskit Aer, float32"
 
 #: Each peer, with the package that it needs.
 PEERS = {
     "Qulacs, float64": (peers.plan_in_qulacs, "qulacs"),
-    _AER: (peers.plan_in_aer, "qiskit_aer"),
+    "Qiskit Aer, float32": (peers.plan_in_aer, "qiskit_aer"),
     "NumPy, float32": (peers.plan_in_numpy, "numpy"),
     "NumPy with its set-up": (peers.plan_all_in_numpy, "numpy"),
     "C, float32": (peers.plan_in_c, "numpy"),
@@ -100,8 +99,7 @@ def time_software(seed: int) -> tuple[dict[str, SolverFigures], str]:
     seconds = dict.fromkeys(solvers, math.inf)
     # The solvers take turns, so that a change of the machine's load affects all of them.
     for name, solver in [*solvers.items()] * 4 * TURNS:
-        time = solver.run().time_taken if name == _AER else time_call(solver.run)
-        seconds[name] = min(seconds[name], time)
+        seconds[name] = min(seconds[name], time_call(solver.run))
 
     exact = call.run(open_device("reference", CONFIG))
     figures = {}
