@@ -33,6 +33,7 @@ def check_run(seed, max_steps):
     distance = measure_distance(getattr(tmesh.open_core(), run.call)(*run.arguments), run.exact)
     rng = np.random.default_rng([seed, 1])
     tolerance = distance * (1 + rng.choice([-1, 1]) * 10 ** rng.uniform(-3, -0.1))
+    tolerance = max(tolerance, 1e-9)  # an exact fixed point differs only by the noise of float64
     call = getattr(tmesh.open_core(tolerance=tolerance), run.call)
     if distance <= tolerance:
         assert measure_distance(call(*run.arguments), run.exact) <= tolerance
@@ -48,7 +49,7 @@ def test_a_run_raises_exactly_if_it_errs(seed):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(1000, 1500))
+@pytest.mark.parametrize("seed", range(2000, 2500))
 def test_a_long_run_raises_exactly_if_it_errs(seed):
     check_run(seed, max_steps=6000)
 
