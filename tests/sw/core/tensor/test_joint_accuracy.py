@@ -295,6 +295,14 @@ def test_a_state_with_over_4096_steps_gets_one_warning(device, caplog, call):
         assert len(caplog.records) == caplog.text.count(f"{call}: a state takes over") == warnings
 
 
+def test_the_manual_is_right_that_collisions_lose_a_weak_damping(device):
+    decay = np.eye(4)
+    decay[1:3, 1:3] = expm(np.arcsin(0.01) * np.array([[0, 1], [-1, 0]]))
+    x = np.eye(16) / 16
+    joint = device.apply_gates([(decay, (1, 4))], device.kron(x, np.diag([1, 0])))
+    np.testing.assert_array_equal(device.partial_trace(joint, range(4)), x)
+
+
 def test_the_steps_of_a_state_add_up_over_its_hyperedges(device, caplog):
     gates = [(swap_in_field(0.1, 1), pair) for pair in [(0, 1), (1, 2)]]
     device.evolve_hyperedges(gates, FAINT_SPINS * 3, [(0, 1, 2), (3, 4, 5)], 2049)
