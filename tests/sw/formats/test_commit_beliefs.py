@@ -73,6 +73,7 @@ def read_pair(titles):
     [
         *("P(abort),P(commit)", "reject offer,accept offer", "wait,go", "no-go,land"),
         *("doubt,belief", "other,Belief in commit (%)", "probability of abort,rest", "nein,YES"),
+        *("abort (0-1),rest", "other,commit [0..1]"),
     ],
 )
 def test_clear_titles_swap_their_columns(titles):

@@ -29,8 +29,8 @@ _ABORT_WORD = re.compile(
 )
 _NEGATION = re.compile(r"no[nt]?|don'?t")
 
-#: The name of the quantity may stand beside a side's word, as in "belief in commit".
-_QUANTITY = r"p|prob(?:s|a|abilit\w+)?|percent\w*|votes?|beliefs?"
+#: The quantity's name or range may stand beside a side's word, as in "belief in commit".
+_QUANTITY = r"p|prob(?:s|a|abilit\w+)?|percent\w*|votes?|beliefs?|0 (?:to )?1(?:00)?"
 _FILLER = re.compile(rf"\b(?:in )?(?:{_QUANTITY})(?: in| of)?\b|in %|%")
 
 #: A legend, such as "(0 = no)", names no side.
