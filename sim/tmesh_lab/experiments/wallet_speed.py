@@ -5,7 +5,7 @@ import contextlib
 import statistics
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -23,10 +23,10 @@ _ROUNDS = 200
 _Call = Callable[[], Awaitable[object]]
 
 
-def measure_wallets(short: int = 1000, long: int = 100_000) -> list[Row]:
-    """Return a row for each call, on two nodes that have got so many payments."""
+def measure_wallets(short: int = 1000, long: int = 100_000) -> Iterator[Row]:
+    """Yield a row for each call, on two nodes that have got so many payments."""
     with tempfile.TemporaryDirectory(dir=".") as place:
-        return asyncio.run(_compare_wallets(Path(place), (short, long)))
+        yield from asyncio.run(_compare_wallets(Path(place), (short, long)))
 
 
 async def _compare_wallets(place: Path, sizes: tuple[int, int]) -> list[Row]:

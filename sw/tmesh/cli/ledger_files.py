@@ -28,7 +28,7 @@ def sweep(
     output: Annotated[Path, typer.Option(help="The file for `tmesh ledger submit`.")],
     ledger: Annotated[
         Path | None,
-        typer.Option(help="A present member's backup, which also has the coins of later blocks."),
+        typer.Option(help="A present member's backup, which adds the coins of later blocks."),
     ] = None,
 ) -> None:
     """Sign transfers of all coins of a member that has left its swarm, offline."""

@@ -7,11 +7,9 @@ from pathlib import Path
 from typing import Any, Self
 
 from tmesh.node.layout import SWARM
+from tmesh.node.ledger.requests import SHORT_ID_BYTES
 from tmesh.node.member_names import MemberNames
 from tmesh.support.text import escape_invisibles, format_json
-
-#: The bytes of a transfer's id that a line shows.
-_SHOWN_ID_BYTES = 8
 
 #: A name that cannot pass for another part of a line.
 _PLAIN_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_./-]*")
@@ -103,4 +101,4 @@ def quote_name(name: str) -> str:
 
 def shorten_id(transfer_id: bytes) -> str:
     """Return the start of a transfer's id, as lines show it."""
-    return transfer_id[:_SHOWN_ID_BYTES].hex()
+    return transfer_id[:SHORT_ID_BYTES].hex()

@@ -36,12 +36,13 @@ def expect_commit(call_id: str | None, as_json: bool) -> Iterator[None]:
 def report_failure(error: Exception, as_json: bool) -> int:
     """Print why a transfer has not committed, and return the exit status."""
     from tmesh.node.ledger.failures import describe_failure
+    from tmesh.payments.refusals import Refused
 
     print(escape_controls(f"tmesh: {error}"), file=sys.stderr)
-    failure = describe_failure(error)
     if as_json:
-        print(format_json({"error": str(error), **failure}))
-    return TIMED_OUT if "id" in failure else NO_COMMIT  # only an error in doubt names a call
+        print(format_json({"error": str(error), **describe_failure(error)}))
+    # A refusal names an id only if that call's transfer is in doubt.
+    return NO_COMMIT if isinstance(error, Refused) and error.id is None else TIMED_OUT
 
 
 def report_commit(commit: dict[str, Any], folder: Path, file: Path | None, as_json: bool) -> None:

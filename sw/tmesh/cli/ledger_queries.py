@@ -42,12 +42,13 @@ def balance(
     owner: Owner = None,
     as_json: AsJson = False,
     asset: Annotated[str | None, typer.Option(help="Print only the assets of this name.")] = None,
+    issuer: Annotated[str | None, typer.Option(help="Print only this issuer's assets.")] = None,
     heights: Heights = False,
 ) -> None:
     """Print the node's total of each asset."""
     from tmesh.node.ledger.requests import LedgerRequests
 
-    reply = LedgerRequests(folder).list_owned("balance", owner, asset)
+    reply = LedgerRequests(folder).list_owned("balance", owner, asset, issuer)
     _print_owned(reply, "balance", folder, as_json, heights)
 
 

@@ -1,11 +1,13 @@
 """The arguments of the control socket's commands: which are refused, and which have no effect."""
 
 import difflib
+import itertools
 import json
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
+from tmesh.node.ledger.server import LEDGER_ARGUMENTS
 from tmesh.node.storage.beliefs import parse_numbers
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -36,12 +38,10 @@ ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 #: unless it holds a call.
 _LEDGER = "ledger"
 
-_LEDGER_CALLS = {"issue", "pay", "balance", "coins", "submit", "receipt", "watch", "history"}
-_LEDGER_CALLS |= {"lookup", "deposit", "backup"}
+_LEDGER_CALLS = set(LEDGER_ARGUMENTS)
 
 #: Beside `ledger`, these keys are misplaced. Beside another command, they are extra data.
-_LEDGER_KEYS = _LEDGER_CALLS | {"amount", "asset", "to", "issuer", "memo", "team", "id", "timeout"}
-_LEDGER_KEYS |= {"owner", "body", "proofs", "after", "limit", "ready", "file"}
+_LEDGER_KEYS = _LEDGER_CALLS.union(*itertools.chain(*LEDGER_ARGUMENTS.values()))
 
 #: The options of evidence that only some kinds have.
 _KINDS_BY_OPTION = {

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Literal, NamedTuple, Self
 
 from tmesh.fusion.blocks.agenda import hash_bytes
-from tmesh.payments.transfers import Coin, Output, Transfer
+from tmesh.payments.transfers import NONCE_BYTES, Coin, Output, Transfer
 from tmesh.support.errors import InvalidInput
 
 _CURSOR_BYTES = 8
@@ -72,6 +72,14 @@ def sum_coins(coins: Iterable[Coin]) -> list[Holding]:
     for _, output in coins:
         totals[output.issuer, output.asset, output.team] += output.amount
     return [Holding(*asset, amount) for asset, amount in sorted(totals.items())]
+
+
+def derive_merge_nonce(key: bytes, inputs: Iterable[bytes]) -> int:
+    """Return the nonce of a transfer that only gathers the coins of the owner `key`.
+
+    By that nonce, an owner that has lost its file tells such a receipt from a payment.
+    """
+    return int.from_bytes(hash_bytes(b"".join([key, *inputs]))[:NONCE_BYTES])
 
 
 def list_history_rows(

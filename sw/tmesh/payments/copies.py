@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import SectionEffect, SlotCertificate
 from tmesh.consensus.teams.rounds import name_team
-from tmesh.payments.account import HistoryRow, list_history_rows
+from tmesh.payments.account import HistoryRow, derive_merge_nonce, list_history_rows
 from tmesh.payments.logs import LogSync
 from tmesh.payments.notices import Notice, Rebuilding, ReceiptArrived, SlotApplied, TeamCaptured
 from tmesh.payments.receipts import Receipt, is_receipt
@@ -90,11 +90,19 @@ class LedgerCopies:
     def has_failed(self, transfer: Transfer) -> bool:
         """Tell whether the member knows that a transfer can never commit."""
         replica = self.replicas.get(transfer.team)
-        return replica is not None and replica.state.has_failed(transfer)
+        if replica is None or not replica.state.has_failed(transfer):
+            return False
+        # A row with a damaged key looks like a missing one, so the wallet's tables must agree.
+        kept = filter(None, map(self.store.find_coin, replica.state.list_spent(transfer)))
+        has_committed = self.store.find_signed(transfer.nonce) == transfer.id
+        if has_committed or any(output.team == transfer.team for output in kept):
+            raise self.store.describe_conflict()
+        return True
 
     def lacks_blocks(self, team: str) -> bool:
         """Tell whether the member has yet to apply a block that it had, or holds a receipt of."""
-        return self.replicas[team].state.slot.number < max(self.store.counts.get(team, (0,)))
+        counts = self.store.counts.get(team, SlotCounts())
+        return self.replicas[team].state.slot.number < max(counts.reached, counts.wanted)
 
     def _open_replicas(self) -> None:
         adopted = self.store.counts.keys() & self.roster.teams.keys()
@@ -208,6 +216,8 @@ class LedgerCopies:
             raise InvalidInput("receipt: it is between other teams")
         receipt.verify(self.roster)
         if self._add_receipt(log, receipt):
+            if self._list_paid_teams(receipt.transfer):  # no neighbour need carry its other logs
+                self._log_receipt(receipt)
             self._book_receipt(receipt)
             self._notices.append(ReceiptArrived(receipt))
 
@@ -238,6 +248,8 @@ class LedgerCopies:
             return
         for team in paid_teams:
             self.adopt(team)
+        if transfer.nonce == derive_merge_nonce(self.key, transfer.inputs):  # it had coins there
+            self.adopt(source)
         if source in self.replicas and self.replicas[source].halted is None:
             # Only the block tells a payment from the change of the member's own coins.
             counts = self.store.counts.get(source, SlotCounts())

@@ -12,7 +12,7 @@ from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.reports import decode_report, is_block
 from tmesh.payments.copies import LedgerCopies
-from tmesh.payments.forwarding import FORWARDED, Forwarder
+from tmesh.payments.forwarding import FORWARDED, SUBSCRIPTION_PERIODS, Forwarder
 from tmesh.payments.logs import decode_message
 from tmesh.payments.notices import BeliefsWanted as BeliefsWanted
 from tmesh.payments.notices import Notice, Rebuilding
@@ -60,12 +60,19 @@ class Keeper(LedgerCopies, Mandate):
             follows_all = len(roster.teams) <= self._rules.max_followed_teams
         self.follows_all = follows_all
         self.forwarder = Forwarder(roster, key, signer, store, follows_all)
+        self._periods = 0
+        #: The member catches up once with these teams, even if it knows of no coin in them.
+        self.unchecked_teams = set[str]()
 
     # The agent's mandate
 
     def admits_slot(self, slot: Slot) -> bool:
         team = find_team(slot)
-        return team is None or (team in self.teams and self.replicas[team].admits_slot(slot))
+        if team is None:
+            return True
+        # During a pass, the slot's certificate may be among the spares.
+        is_open = team in self.teams and self._last_spare is None
+        return is_open and self.replicas[team].admits_slot(slot)
 
     def admits_report(self, slot: Slot, report: bytes) -> bool:
         return fits_slot(slot, report, self.roster.version)
@@ -106,7 +113,7 @@ class Keeper(LedgerCopies, Mandate):
                 continue
             if certificate := self._find_next_certificate(replica, agent):
                 self._apply(replica, certificate)
-                if agent is not None:
+                if agent is not None and self.replicas[team] is replica:  # no rebuild has begun
                     self._notices += agent.abandon(slot)
                     agent.forget(slot)
             elif agent is not None and self._is_due(replica, agent, mandate or self):
@@ -125,7 +132,7 @@ class Keeper(LedgerCopies, Mandate):
         team = find_team(slot)
         assert team is not None
         replica = self.replicas[team]
-        if replica.state.slot != slot or not replica.admits_slot(slot):  # the others were quicker
+        if replica.state.slot != slot or not self.admits_slot(slot):  # the others were quicker
             return []
         self.store.commit()  # a wallet's call must be on disk before its transfer is listed
         return agent.open(slot, replica.build_evidence(beliefs))
@@ -163,6 +170,7 @@ class Keeper(LedgerCopies, Mandate):
 
     def start_period(self) -> list[Send | Broadcast]:
         """Return the heartbeat, and repeat all that may have been lost. Call it once a second."""
+        self._periods += 1
         heartbeat = self.logs.build_heartbeat()
         heartbeats = [] if heartbeat is None else [Broadcast(heartbeat)]
         # The verdict on a forwarded entry comes with the blocks of its team.
@@ -222,7 +230,14 @@ class Keeper(LedgerCopies, Mandate):
 
     def _awaits_blocks(self, team: str) -> bool:
         """Tell whether the member needs the blocks of a team that it applies, but is not in."""
-        return self.store.has_own_coins(team) or self.lacks_blocks(team)
+        if self.store.has_own_coins(team) or self.lacks_blocks(team):
+            return True
+        log = LogId(team, team)
+        length = self.store.lengths.get(log, 0)
+        is_behind = any(claim > length for claim in self.logs.list_claims(log).values())
+        if self._periods > SUBSCRIPTION_PERIODS and not is_behind:
+            self.unchecked_teams.discard(team)
+        return team in self.unchecked_teams
 
 
 def fits_slot(slot: Slot, report: bytes, version: int) -> bool:

@@ -34,8 +34,11 @@ _MAX_MESSAGE_BYTES = 1 << 20
 _MAX_FIELDS = 16 + max(MAX_BATCH, 5 * MAX_HEADS)
 _FINGERPRINT_BYTES = 8
 
-#: A request with this cursor, and a length that no log has, gets only the head as its answer.
+#: A request with this cursor, and a length that no log has, gets only heads as its answer.
 _PROBE = (1 << 32) - 1
+
+#: A neighbour's claim counts until more requests than these have brought nothing.
+_MAX_WASTED = 8
 
 
 class LedgerMessage(enum.IntEnum):
@@ -60,6 +63,8 @@ class _Copy:
     cursor: int = 0
     #: The last length that the neighbour has stated. A bad answer does not reset it, as `length`.
     claim: int | None = None
+    #: The requests to it since its last answer that made the log grow.
+    wasted: int = 0
 
 
 class LogSync:
@@ -120,13 +125,22 @@ class LogSync:
             self._grown.pop(log, None)
             if not only_news:
                 self._turns[log] = self._turns.pop(log)
-        heads = [[*self._number_log(log), *self._describe(log)] for log in logs]
-        return encode_message(LedgerMessage.HEADS, *heads) if heads else None
+        return self._encode_heads(logs) if logs else None
+
+    def list_heard(self) -> list[LogId]:
+        """List the wanted logs of which a neighbour has told."""
+        return list(self._copies)
 
     def list_claims(self, log: LogId) -> dict[int, int]:
-        """Return the length that each neighbour has last claimed for a log."""
-        copies = self._copies.get(log, {}).items()
-        return {peer: copy.claim for peer, copy in copies if copy.claim is not None}
+        """Return the length that each neighbour has last claimed for a log.
+
+        That is 0 for a neighbour that keeps failing to deliver the items that it claims.
+        """
+        return {
+            peer: 0 if copy.wasted > _MAX_WASTED else copy.claim
+            for peer, copy in self._copies.get(log, {}).items()
+            if copy.claim is not None
+        }
 
     def build_probe(self, log: LogId) -> bytes:
         """Return a request for a log's length, since no heartbeat tells of an empty log."""
@@ -160,9 +174,24 @@ class LogSync:
                 yield from self._hear_head(source, array("head", head, 4))
                 yield None
         elif kind == LedgerMessage.WANTED:
-            yield Send(source, self._build_answer(array("request", fields, 5)))
+            request = array("request", fields, 5)
+            if request[4] == _PROBE:  # the asker has just started, or has come into range
+                yield from self._list_incoming(source, self._read_log(*request[:2]).source)
+            yield Send(source, self._build_answer(request))
         else:
             yield from self._hear_items(source, array("answer", fields, 6))
+
+    def _list_incoming(self, source: int, team: str) -> list[Send]:
+        """Tell a neighbour the lengths of the logs with receipts for a team."""
+        logs = [log for log in self._store.lengths if log.target == team and not log.has_blocks]
+        return [
+            Send(source, self._encode_heads(logs[first : first + MAX_HEADS]))
+            for first in range(0, len(logs), MAX_HEADS)
+        ]
+
+    def _encode_heads(self, logs: Sequence[LogId]) -> bytes:
+        heads = [[*self._number_log(log), *self._describe(log)] for log in logs]
+        return encode_message(LedgerMessage.HEADS, *heads)
 
     def _hear_head(self, source: int, head: list[Any]) -> list[Send]:
         log = self._read_log(*head[:2])
@@ -189,6 +218,8 @@ class LogSync:
         for item in items:
             self._take_item(log, octets("item", item))
             yield None
+        if self._measure(log) > held:
+            copy.wasted = 0
         # An answer to a request from before a crash may start beyond the items that survived.
         if items and first + len(items) > copy.cursor and first <= max(held, copy.cursor):
             copy.cursor = first + len(items)
@@ -217,6 +248,7 @@ class LogSync:
                 copy.cursor = copy.length
             if copy.cursor < copy.length:
                 self._asked[log] = peer
+                copy.wasted += 1
                 copies[peer] = copies.pop(peer)
                 request = *self._number_log(log), *self._describe(log), copy.cursor
                 return [Send(peer, encode_message(LedgerMessage.WANTED, *request))]

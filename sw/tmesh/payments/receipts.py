@@ -2,7 +2,6 @@
 
 import dataclasses
 import functools
-import unicodedata
 from collections import Counter
 from collections.abc import Sequence
 from typing import Protocol, Self
@@ -22,7 +21,7 @@ from tmesh.fusion.blocks.header import BlockHeader
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
 from tmesh.payments.roster import SwarmRoster, name_slot
-from tmesh.payments.transfers import Transfer
+from tmesh.payments.transfers import Transfer, normalise_text
 from tmesh.support import checks
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
@@ -157,16 +156,16 @@ class Receipt:
         demands = {
             "to": None if to is None else octets("to", to, KEY_BYTES),
             "issuer": None if issuer is None else octets("issuer", issuer, KEY_BYTES),
-            "asset": None if asset is None else _normalise_text("asset", asset),
+            "asset": None if asset is None else _read_text("asset", asset),
             "amount": None if amount is None else checks.integer("amount", amount, 1),
         }
         given = {(name, demand) for name, demand in demands.items() if demand is not None}
-        stated_memo = _normalise_text("memo", self.transfer.memo)
-        if memo is not None and _normalise_text("memo", memo) != stated_memo:
+        stated_memo = _read_text("memo", self.transfer.memo)
+        if memo is not None and _read_text("memo", memo) != stated_memo:
             return False
         totals = Counter[tuple[bytes, bytes, str]]()
         for output in self.transfer.outputs:
-            name = _normalise_text("asset", output.asset)
+            name = _read_text("asset", output.asset)
             totals[output.owner, output.issuer, name] += output.amount
         return not given or any(
             given <= {("to", owner), ("issuer", key), ("asset", name), ("amount", total)}
@@ -232,10 +231,10 @@ class Receipt:
         )
 
 
-def _normalise_text(argument: str, text: object) -> str:
+def _read_text(argument: str, text: object) -> str:
     if not isinstance(text, str):
         raise InvalidInput(f"{argument} must be text, not {type(text).__name__}")
-    return unicodedata.normalize("NFC", text)
+    return normalise_text(text)
 
 
 def is_receipt(data: bytes) -> bool:

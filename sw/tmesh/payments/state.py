@@ -155,7 +155,11 @@ class TeamState:
         if self.store.find_commit(transfer.id) is not None:
             return False
         is_expired = self.tip.height >= transfer.expiry
-        return is_expired or any(map(self._validator.is_spent, transfer.inputs))
+        return is_expired or bool(self.list_spent(transfer))
+
+    def list_spent(self, transfer: Transfer) -> list[bytes]:
+        """List those inputs of a transfer that this team can never again accept."""
+        return list(filter(self._validator.is_spent, transfer.inputs))
 
     def load_certificate(self, number: int) -> SlotCertificate:
         """Read the certificate of a slot from the store."""

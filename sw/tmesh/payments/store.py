@@ -130,8 +130,11 @@ class LedgerStore(LogStore, Protocol):
     def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:
         """Count up to `limit` of the member's coins of one asset with at least `min_amount`."""
 
-    def list_holdings(self, asset: str | None = None) -> list[Holding]:
-        """List the member's totals: all, or those of the assets with one name."""
+    def find_coin(self, output_id: bytes) -> Output | None:
+        """Return an output of the wallet, if it is there."""
+
+    def list_holdings(self, asset: str, issuer: bytes) -> list[Holding]:
+        """List the member's total of one asset in each team."""
 
     def has_own_coins(self, team: str) -> bool:
         """Tell whether a team keeps any of the member's own coins."""
@@ -141,6 +144,12 @@ class LedgerStore(LogStore, Protocol):
 
     def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
         """Store the nonces and ids of commits that needed the member's signature."""
+
+    def find_signed(self, nonce: int) -> bytes | None:
+        """Return the id of the first such commit with a nonce."""
+
+    def describe_conflict(self) -> DamagedState:
+        """Return the error for intact rows that contradict each other, as if one has gone."""
 
     def set_items_aside(self) -> None:
         """Turn all items of the logs into *spares*, and delete the state and the coins."""

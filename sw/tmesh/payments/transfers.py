@@ -2,6 +2,7 @@
 
 import reprlib
 import struct
+import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, Self
 
@@ -22,6 +23,8 @@ NEVER = (1 << 64) - 1
 
 #: An output's id is its transfer's id, and one byte with its place.
 OUTPUT_ID_BYTES = DIGEST_BYTES + 1
+
+NONCE_BYTES = 8
 
 _NUMBER_BYTES = 8
 _NUMBERS = struct.Struct(">QQ")
@@ -195,6 +198,11 @@ def name_outputs(transfer_id: bytes, outputs: Iterable[Output]) -> list[Coin]:
 def split_output_id(output_id: bytes) -> tuple[bytes, int]:
     """Return the id of the transfer that makes an output, and the output's place in it."""
     return output_id[:DIGEST_BYTES], output_id[DIGEST_BYTES]
+
+
+def normalise_text(text: str) -> str:
+    """Return an asset's name or a memo in Unicode's form NFC, to compare it with another."""
+    return unicodedata.normalize("NFC", text)
 
 
 def _check_ends(inputs: Sequence[bytes], outputs: Sequence[Output]) -> None:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
+from tmesh.payments.account import derive_merge_nonce
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.transfers import (
@@ -49,7 +50,7 @@ class PaymentOrder(NamedTuple):
     #: The earlier transfers for this order, which have failed. Each doubles the next one's life,
     #: since liars can keep an entry waiting until its member leads a block.
     failures: int = 0
-    #: That of the payment's transfer, by default a random one. Merges always get a random one.
+    #: That of the payment's transfer, by default a random one. Merges have their own.
     nonce: int | None = None
 
 
@@ -88,9 +89,7 @@ class Wallet:
         after them. The change is split for them while too few coins are free.
         """
         store = self._keeper.store
-        holdings = [
-            each for each in store.list_holdings(order.asset) if each.issuer == order.issuer
-        ]
+        holdings = store.list_holdings(order.asset, order.issuer)
         if (balance := sum(holding.amount for holding in holdings)) < order.amount:
             detail = f"it is {balance:,} {order.asset} of the issuer {order.issuer.hex()}"
             raise Refused(Cause.NO_FUNDS, detail)
@@ -111,10 +110,12 @@ class Wallet:
             if payment.size <= MAX_ENTRY_BYTES:
                 return PaymentPlan(payment)
         if totals.total() < order.amount and sum(map(len, free.values())) < _MAX_PLANNED_COINS:
+            if not self.reserved:
+                raise store.describe_conflict()
             return PaymentPlan()
         if totals[home] >= order.amount:
             free = defaultdict(list, {home: free[home]})
-        moving = order._replace(memo="", team=home, nonce=None)
+        moving = order._replace(memo="", team=home)
         merges = [merge for coins in free.values() for merge in self._build_merges(coins, moving)]
         if not merges:
             raise Refused(Cause.TOO_LONG, "the receipts of its coins are too long")
@@ -126,8 +127,6 @@ class Wallet:
         A member without a team sends its transfers to one of the `fallback`.
         """
         keeper = self._keeper
-        if not keeper.teams and keeper.roster.find_agent(keeper.key) is None:
-            raise Refused(Cause.WRONG_TEAM, "this node has left its swarm: `tmesh ledger sweep`")
         wanted = keeper.roster.list_teams(order.payee) if order.team is None else [order.team]
         return sorted(keeper.teams or fallback, key=lambda team: team not in wanted)
 
@@ -181,7 +180,9 @@ class Wallet:
             total = sum(coin.output.amount for coin in coins[:count])
             if total <= MAX_AMOUNT:
                 merged = coins[0].output._replace(amount=total, team=order.team)
-                entry = self._sign(coins[0].output.team, coins[:count], [merged], order)
+                nonce = derive_merge_nonce(self._keeper.key, (coin.id for coin in coins[:count]))
+                merging = order._replace(nonce=nonce)
+                entry = self._sign(coins[0].output.team, coins[:count], [merged], merging)
                 if entry.size <= MAX_ENTRY_BYTES:
                     return entry, count
         return None

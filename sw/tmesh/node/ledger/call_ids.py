@@ -2,17 +2,15 @@
 
 import dataclasses
 import hmac
-import unicodedata
 
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
-from tmesh.payments.transfers import Transfer
+from tmesh.payments.transfers import NONCE_BYTES, Transfer, normalise_text
 from tmesh.payments.wallet import PaymentOrder
 
 _DOMAIN = b"tmesh call 1"
-_NONCE_BYTES = 8
 
 
 @dataclasses.dataclass
@@ -38,51 +36,51 @@ class CallRecords:
     def derive_nonce(self, call_id: str) -> int:
         """Return the nonce of all transfers that pay for a call."""
         message = _DOMAIN + self._keeper.roster.swarm_id + call_id.encode()
-        return int.from_bytes(hmac.digest(self._secret, message, "sha256")[:_NONCE_BYTES])
+        return int.from_bytes(hmac.digest(self._secret, message, "sha256")[:NONCE_BYTES])
 
     def find_commit(self, call_id: str) -> Receipt | None:
         """Return the receipt of a call's payment, if the node knows that it has committed."""
-        entry = self._file.find_call(call_id)
-        if entry is not None and (receipt := self._keeper.find_receipt(entry.id)):
+        stored = self._file.find_call(call_id)
+        if stored is not None and (receipt := self._keeper.find_receipt(stored.entry.id)):
             return receipt
-        transfer_id = self._file.find_signed(self.derive_nonce(call_id))
-        return None if transfer_id is None else self._keeper.find_receipt(transfer_id)
+        if (transfer_id := self._file.find_signed(self.derive_nonce(call_id))) is None:
+            return None
+        if (receipt := self._keeper.find_receipt(transfer_id)) is None:
+            raise self._file.describe_conflict()
+        return receipt
 
     def is_in_doubt(self, call_id: str) -> bool:
         """Tell whether a call has a stored transfer that has not failed for good."""
-        entry = self._file.find_call(call_id)
-        return entry is not None and not self._keeper.has_failed(Transfer.decode(entry.body))
+        if (stored := self._file.find_call(call_id)) is None:
+            return False
+        return not self._keeper.has_failed(Transfer.decode(stored.entry.body))
 
     def check_repeat(self, call: WalletCall) -> Receipt | None:
         """Return the receipt of an earlier call with this id, if that has committed.
 
         Raises `Refused` if the earlier call meant another payment.
         """
+        stored = self._file.find_call(call.id)
+        was_bare = stored is not None and stored.is_bare
         if receipt := self.find_commit(call.id):
-            if not self._means_same(call, receipt.transfer):
+            if not self._means_same(call, receipt.transfer, was_bare):
                 raise Refused(Cause.ID_REUSED, f"the id is {call.id!r}, and its transfer committed")
             return receipt
-        entry = self._file.find_call(call.id)
-        if entry is not None and not self._means_same(call, Transfer.decode(entry.body)):
+        if stored and not self._means_same(call, Transfer.decode(stored.entry.body), was_bare):
             raise Refused(Cause.ID_REUSED, f"the id is {call.id!r}", self.is_in_doubt(call.id))
         return None
 
-    def _means_same(self, call: WalletCall, transfer: Transfer) -> bool:
+    def _means_same(self, call: WalletCall, transfer: Transfer, was_bare: bool) -> bool:
         """Tell whether a transfer is the payment that a call asks for. It may leave fields open."""
         order = call.order
         if not transfer.outputs or call.is_issue == bool(transfer.inputs):
             return False
-        paid = transfer.outputs[0]
-        issuer = order.issuer or self._file.find_usual_issuer(normalise(order.asset))
+        paid, name = transfer.outputs[0], normalise_text(order.asset)
+        issuer = order.issuer or (None if was_bare else self._file.find_usual_issuer(name))
         return (
             (paid.amount, paid.owner) == (order.amount, order.payee)
-            and normalise(paid.asset) == normalise(order.asset)
-            and normalise(transfer.memo) == normalise(order.memo)
+            and normalise_text(paid.asset) == name
+            and normalise_text(transfer.memo) == normalise_text(order.memo)
             and issuer in (None, paid.issuer)
             and order.team in (None, paid.team)
         )
-
-
-def normalise(text: str) -> str:
-    """Return a text in Unicode's form NFC."""
-    return unicodedata.normalize("NFC", text)

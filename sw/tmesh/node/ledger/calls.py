@@ -142,14 +142,19 @@ class Ledger:
         return await run_query(self._service, look_up)
 
     async def balance(
-        self, owner: KeyName | None = None, *, asset: str | None = None
+        self,
+        owner: KeyName | None = None,
+        *,
+        asset: str | None = None,
+        issuer: KeyName | None = None,
     ) -> Listing[Holding]:
         """Return the total of each asset in each team, of the node or an `owner`; see `coins`.
 
-        `asset` selects one name. Anybody can send a node assets with ever more names.
+        `asset` and `issuer` select some rows. Anybody can send a node ever more assets.
         """
         spelling = None if asset is None else _check_spelling(asset)
-        return await self._reader.list_holdings(self._find_owner(owner), spelling)
+        issuer_key = None if issuer is None else find_key("issuer", issuer, self._members)
+        return await self._reader.list_holdings(self._find_owner(owner), spelling, issuer_key)
 
     async def coins(self, owner: KeyName | None = None) -> Listing[Coin]:
         """List the unspent outputs of the node or of another `owner`, as this node knows them.
@@ -176,7 +181,7 @@ class Ledger:
         teams. A transfer that has committed before returns its receipt again. A refusal is final
         only if `Refused.may_commit` is false.
         """
-        self._check_running()
+        self._service.check_running()
         if isinstance(transfer, Transfer):
             transfer = await run_query(self._service, partial(self._sign, transfer))
         if not isinstance(transfer, SignedTransfer):
@@ -194,7 +199,7 @@ class Ledger:
 
         The first 8 bytes of the id suffice. Any thread may call this, such as a judge's.
         """
-        self._check_running()
+        self._service.check_running()
         return self._reader.find_receipt(transfer_id)
 
     async def deposit(self, receipt: Receipt) -> None:
@@ -227,7 +232,7 @@ class Ledger:
 
     async def backup(self, file: str | Path) -> None:
         """Copy the node's ledger into one `file`, which `tmesh.merge` also reads."""
-        self._check_running()
+        self._service.check_running()
         await asyncio.to_thread(back_up_ledger, self._folder, file)
 
     async def _submit(self, entry: SignedTransfer, transfer: Transfer) -> Receipt:
@@ -268,17 +273,13 @@ class Ledger:
             raise InvalidInput(f"outputs: {reason}")
         log.warning("submit: %s, and for which anybody may sign in version 1", reason)
 
-    def _check_running(self) -> None:
-        if self._service.has_stopped:
-            raise LinkError("the node is not running")
-
     @contextlib.asynccontextmanager
     async def _limit_wait(
         self, timeout: float | None, call_id: str | None, team: str | None = None
     ) -> AsyncIterator[None]:
         """Turn each end without a final verdict into `MayStillCommit`."""
         seconds = None if timeout is None else checks.positive("timeout", timeout)
-        self._check_running()
+        self._service.check_running()
         try:
             async with asyncio.timeout(seconds):
                 yield

@@ -82,11 +82,15 @@ class LedgerClient:
         return None if reply is None else plain.parse_receipt(reply)
 
     def balance(
-        self, owner: KeyName | None = None, *, asset: str | None = None
+        self,
+        owner: KeyName | None = None,
+        *,
+        asset: str | None = None,
+        issuer: KeyName | None = None,
     ) -> Listing[Holding]:
         """Return the total of each asset in each team, for the node or for another `owner`."""
         _check_texts(asset="" if asset is None else asset)
-        reply = self._requests.list_owned("balance", owner, asset)
+        reply = self._requests.list_owned("balance", owner, asset, issuer)
         rows = (
             Holding(**row | {"issuer": bytes.fromhex(row["issuer"])}) for row in reply["balance"]
         )
@@ -150,7 +154,7 @@ class LedgerClient:
         """Sign a transfer of each of the node's coins, for any member to `submit`.
 
         This is for a member that has left its swarm, so it needs no running node. It reads the
-        coins from the node's own file, or from a present member's backup `ledger`.
+        coins from the node's own file, and from a present member's backup `ledger`.
         """
         return sweep_coins(self._folder, to, None if ledger is None else Path(ledger))
 

@@ -19,9 +19,9 @@ class Surroundings(NamedTuple):
 
 
 class Freshness:
-    """Compares the ledgers of `keeper` with the lengths that its neighbours claim.
+    """Compares the logs of `keeper` with the lengths that its neighbours claim.
 
-    A ledger's *target* is a length that over f neighbours claim, so that one of them is honest. The
+    A log's *target* is a length that over f neighbours claim, so that one of them is honest. The
     host sets `is_late` a while after the start. From then on, fewer neighbours must suffice.
     """
 
@@ -45,42 +45,49 @@ class Freshness:
 
         A team of which no neighbour tells may hold up the other teams only briefly.
         """
-        keeper, teams = self._keeper, self._list_paying()
-        if any(replica.is_replaying for replica in keeper.replicas.values()):
+        keeper, paying = self._keeper, self._list_paying()
+        if keeper.is_rebuilding or any(each.is_replaying for each in keeper.replicas.values()):
             return False
-        for team in teams:
-            if team not in self._caught_up:
-                target = self._find_target(team)
-                if target is not None and self._has_reached(team, target):
-                    self._caught_up.add(team)
-                elif target is not None or not self.is_late:
-                    return False
-        return not keeper.is_rebuilding and (not teams or bool(self._caught_up))
+        for team in {*paying, *keeper.roster.list_teams(keeper.key, ever=True)} - self._caught_up:
+            target = self._find_target(log := LogId(team, team))
+            if target is not None and self._has_reached(log, target):
+                self._caught_up.add(team)
+            elif target is not None or not self.is_late:
+                return False
+        return not paying or not self._caught_up.isdisjoint(paying)
 
-    def list_targets(self) -> dict[str, int]:
-        """Return the present target of each ledger that may hold the node's coins."""
-        return {team: self._find_target(team) or 0 for team in self._list_watched()}
+    def list_targets(self) -> dict[LogId, int]:
+        """Return the present target of each log that may bring the node coins."""
+        logs = [LogId(team, team) for team in self._list_watched()]
+        logs += (
+            log for log in self._keeper.logs.list_heard() if log.target in self._keeper.replicas
+        )
+        return {log: self._find_target(log) or 0 for log in logs}
 
-    def has_reached(self, targets: Mapping[str, int]) -> bool:
+    def has_reached(self, targets: Mapping[LogId, int]) -> bool:
         """Tell whether the node has applied all that it holds, up to earlier `targets`."""
-        return all(self._has_reached(team, target) for team, target in targets.items())
+        return all(self._has_reached(log, target) for log, target in targets.items())
 
-    def list_doubts(self, targets: Mapping[str, int]) -> list[str]:
-        """Return a reason for each ledger of which the node may lack blocks."""
-        doubts = {team: self._find_doubt(team, target) for team, target in targets.items()}
+    def list_doubts(self, targets: Mapping[LogId, int]) -> list[str]:
+        """Return a reason for each ledger of which the node may lack blocks or receipts."""
+        doubts: dict[str, str] = {}
+        for log, target in targets.items():
+            if doubt := self._find_doubt(log, target):
+                doubts.setdefault(log.target, doubt)
         return [
             f"the ledger of {name_team(team)} may be stale, since {doubt}"
             for team, doubt in doubts.items()
-            if doubt is not None
         ]
 
-    def _find_doubt(self, team: str, target: int) -> str | None:
-        keeper = self._keeper
+    def _find_doubt(self, log: LogId, target: int) -> str | None:
+        keeper, team = self._keeper, log.target
+        if not self._has_reached(log, target):
+            return f"the node is still fetching its {'blocks' if log.has_blocks else 'receipts'}"
+        if not log.has_blocks:
+            return None
         if team in keeper.replicas and keeper.replicas[team].halted:
             return "the node has stopped it"
-        if not self._has_reached(team, target):
-            return "the node is still fetching its blocks"
-        if team in self._list_paying() and self._find_target(team) is None:
+        if team in self._list_paying() and self._find_target(log) is None:
             return "too few neighbours have told its height"
         if team in keeper.teams:
             deciders = keeper.roster.teams[team]
@@ -89,35 +96,35 @@ class Freshness:
                 return f"{heard} members are reachable, and {deciders.needed} are needed"
         return None
 
-    def _has_reached(self, team: str, target: int) -> bool:
-        keeper = self._keeper
-        length = keeper.store.lengths.get(LogId(team, team), 0)
-        if (replica := keeper.replicas.get(team)) is None:
-            return length >= target
-        if replica.halted:
+    def _has_reached(self, log: LogId, target: int) -> bool:
+        keeper, team = self._keeper, log.target
+        if not log.has_blocks or team not in keeper.replicas:
+            return keeper.store.lengths.get(log, 0) >= target
+        if keeper.replicas[team].halted:
             return True
-        applied = replica.state.slot.number + keeper.count_forks(team)
+        applied = keeper.replicas[team].state.slot.number + keeper.count_forks(team)
         return applied >= target and not keeper.lacks_blocks(team)
 
-    def _find_target(self, team: str) -> int | None:
-        """Return a ledger's target, or None while too few neighbours have told their lengths."""
-        deciders, neighbours = self._keeper.roster.teams[team], self._surroundings.list_neighbours()
-        claims = self._keeper.logs.list_claims(LogId(team, team))
-        claims = {station: claims[station] for station in claims.keys() & neighbours.keys()}
-        if team not in self._keeper.teams:
+    def _find_target(self, log: LogId) -> int | None:
+        """Return a log's target, or None while too few neighbours have told their lengths."""
+        keeper, neighbours = self._keeper, self._surroundings.list_neighbours()
+        deciders, claims = keeper.roster.teams[log.target], keeper.logs.list_claims(log)
+        is_voted = log.has_blocks and log.target in keeper.teams
+        if is_voted and deciders.size > 1:
+            members = (each for each, agent in neighbours.items() if deciders.members >> agent & 1)
+            lengths = [claims[station] for station in members if station in claims]
+            # Among 2f + 1 claims, f false low ones cannot hide a block that the node lacks.
+            is_disputed = max(lengths, default=0) > keeper.store.lengths.get(log, 0)
+            wanted = min((1 + is_disputed) * deciders.faults + 1, deciders.size - 1)
+            if len(lengths) < wanted and not self.is_late:
+                return None
+        elif claims.keys() & neighbours.keys():
             # A neighbour that keeps no such log counts too, or one liar could set the target.
-            lengths = [claims.get(station, 0) for station in neighbours] if claims else []
-        elif deciders.needed == 1:
-            return 0
+            lengths = [claims.get(station, 0) for station in neighbours]
         else:
-            lengths = [
-                length
-                for station, length in claims.items()
-                if length or deciders.members >> neighbours[station] & 1
-            ]
-        if not lengths or (len(lengths) <= deciders.faults and not self.is_late):
-            return None
-        return sorted(lengths, reverse=True)[: deciders.faults + 1][-1]
+            is_alone = self.is_late or len(keeper.roster.genesis.keys) == 1
+            lengths = [0] if is_voted and is_alone else []
+        return sorted(lengths, reverse=True)[: deciders.faults + 1][-1] if lengths else None
 
     def _list_watched(self) -> list[str]:
         keeper = self._keeper

@@ -28,17 +28,23 @@ def back_up_ledger(folder: Path, target: object) -> None:
 
 
 def sweep_coins(folder: Path, to: KeyName, ledger: Path | None = None) -> list[SignedTransfer]:
-    """Sign a transfer of each coin of the node in `folder`, as a file `ledger` or its own shows."""
+    """Sign a transfer of each coin of the node in `folder` that its file or `ledger` shows."""
     home = Home(folder)
     key, swarm_id = Signer(0, home.secret).public, SwarmRoster(home.swarm.geneses).swarm_id
     if (payee := find_payee(to, MemberNames(folder))) == key:
         raise InvalidInput("to: it is the key whose coins are swept")
-    source = _find_ledger(home) if ledger is None else ledger
-    with contextlib.closing(LedgerFile(source, read_only=True)) as file:
-        for team, counts in file.counts.items():
-            if file.open_team(team).count_applied() < counts.reached:
-                raise InvalidInput(f"{source}: its node has not finished a rebuild; give a backup")
-        return sign_sweep(file.list_coins(key), payee, swarm_id, home.secret, file.find_receipt)
+    sources = [_find_ledger(home)] if ledger is None or home.ledger.exists() else []
+    entries: dict[bytes, SignedTransfer] = {}
+    for source in filter(None, [*sources, ledger]):
+        with contextlib.closing(LedgerFile(source, read_only=True)) as file:
+            counts = file.counts.items()
+            if any(file.open_team(team).count_applied() < own.reached for team, own in counts):
+                raise InvalidInput(f"{source}: its rebuild is unfinished, so it may lack coins")
+            swept = sign_sweep(
+                file.list_coins(key), payee, swarm_id, home.secret, file.find_receipt
+            )
+            entries |= {entry.id: entry for entry in swept}
+    return list(entries.values())
 
 
 def _find_ledger(home: Home) -> Path:

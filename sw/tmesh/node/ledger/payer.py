@@ -4,13 +4,16 @@ import asyncio
 import dataclasses
 from functools import partial
 
+from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger.call_ids import CallRecords, WalletCall
 from tmesh.node.ledger.planner import Planner
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.settler import NotListed
-from tmesh.node.ledger.waits import run_call, run_query
+from tmesh.node.ledger.waits import await_signing, run_call, run_query
+from tmesh.node.storage.wallet_tables import StoredCall
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
+from tmesh.payments.transfers import Transfer, normalise_text
 from tmesh.payments.wallet import PaymentOrder
 
 #: The most calls that wait at once.
@@ -101,21 +104,48 @@ class Payer:
                 raise named from None
 
     async def _see_through(self, call: WalletCall) -> Receipt:
-        file, settler = self._service.file, self._planner.settler
         call.order = call.order._replace(nonce=self._records.derive_nonce(call.id))
-        receipt = None
-        if (stored := file.find_call(call.id)) is not None:
-            receipt = self._records.check_repeat(call)
-            receipt = receipt or await settler.settle(stored, was_listed=True)
+        receipt = await self._settle_stored(call)
         while receipt is None:
-            if isinstance(planned := await self._planner.plan(call), Receipt):
-                return planned
-            file.write_call(call.id, planned)
-            try:
-                receipt = await settler.settle(planned)
-            except NotListed as failure:
-                file.write_call(call.id, stored)
-                raise failure.refusal from None
-            stored = planned
+            planned = await self._planner.plan(call)
+            receipt = (
+                planned if isinstance(planned, Receipt) else await self._try_transfer(call, planned)
+            )
             call.order = call.order._replace(failures=call.order.failures + 1)
+        self._pin_bare_name(call, receipt.transfer)
         return receipt
+
+    async def _settle_stored(self, call: WalletCall) -> Receipt | None:
+        """Return the receipt of an earlier call with this id, or None if a new transfer is due."""
+        if (stored := self._service.file.find_call(call.id)) is None:
+            return None
+        if receipt := self._records.check_repeat(call):
+            return receipt
+        await await_signing(self._service)  # after a restore, a later transfer may have committed
+        receipt = self._records.check_repeat(call)
+        return receipt or await self._planner.settler.settle(stored.entry, was_listed=True)
+
+    async def _try_transfer(self, call: WalletCall, entry: SignedTransfer) -> Receipt | None:
+        """Store and list a call's new transfer. Return None if another must take its place."""
+        file = self._service.file
+        earlier = file.find_call(call.id)
+        file.write_call(call.id, StoredCall(entry, is_bare=not call.order.issuer))
+        has_pinned = self._pin_bare_name(call, Transfer.decode(entry.body))
+        try:
+            try:
+                return await self._planner.settler.settle(entry)
+            except NotListed as failure:
+                file.write_call(call.id, earlier)
+                raise failure.refusal from None
+        except Refused as refusal:
+            if has_pinned and not refusal.may_commit:  # it was no payment after all
+                file.write_usual_issuer(normalise_text(call.order.asset), None)
+            raise
+
+    def _pin_bare_name(self, call: WalletCall, transfer: Transfer) -> bool:
+        """Remember the issuer that a call's bare name has meant. Tell whether that is new."""
+        file, name = self._service.file, normalise_text(call.order.asset)
+        if call.order.issuer or file.find_usual_issuer(name) is not None:
+            return False
+        file.write_usual_issuer(name, transfer.outputs[0].issuer)
+        return True

@@ -8,13 +8,13 @@ from collections import defaultdict
 from functools import partial
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.node.ledger.call_ids import CallRecords, WalletCall, normalise
+from tmesh.node.ledger.call_ids import CallRecords, WalletCall
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.settler import NotListed, Settler
 from tmesh.node.ledger.waits import await_signing, catch_up
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
-from tmesh.payments.transfers import MAX_ENDS
+from tmesh.payments.transfers import MAX_ENDS, normalise_text
 from tmesh.payments.wallet import PaymentOrder, PaymentPlan, Wallet
 
 
@@ -36,6 +36,9 @@ class Planner:
 
     async def plan(self, call: WalletCall) -> SignedTransfer | Receipt:
         """Return a call's next transfer, or the receipt of its commit. Raises `Refused`."""
+        keeper = self._service.keeper
+        if not keeper.teams and keeper.roster.find_agent(keeper.key) is None:
+            raise Refused(Cause.WRONG_TEAM, "this node has left its swarm: `tmesh ledger sweep`")
         if not call.is_issue:
             return await self._plan_payment(call)
         while True:
@@ -47,7 +50,7 @@ class Planner:
                 return entry
 
     async def _plan_payment(self, call: WalletCall) -> SignedTransfer | Receipt:
-        name, ticket = normalise(call.order.asset), object()
+        name, ticket = normalise_text(call.order.asset), object()
         try:
             while True:
                 self._waiting[name][ticket] = call.order.amount
@@ -98,32 +101,30 @@ class Planner:
     def _make_plan(self, call: WalletCall) -> PaymentPlan | Receipt:
         if receipt := self._records.check_repeat(call):
             return receipt
-        name, order = normalise(call.order.asset), self._find_asset(call.order)
-        waiting = self._waiting[name]
+        waiting = self._waiting[normalise_text(call.order.asset)]
         amounts = list(itertools.islice(waiting.values(), MAX_ENDS))
-        plan = self._wallet.plan_payment(order, amounts, len(waiting) - len(amounts))
-        file = self._service.file
-        if plan.payment and not call.order.issuer and file.find_usual_issuer(name) is None:
-            file.write_usual_issuer(name, order.issuer)
-        return plan
+        order = self._choose_spelling(self._find_issuer(call.order))
+        return self._wallet.plan_payment(order, amounts, len(waiting) - len(amounts))
 
-    def _find_asset(self, order: PaymentOrder) -> PaymentOrder:
-        """Fill in the issuer, and the spelling of the coins: the given one, or else its NFC."""
-        file, name = self._service.file, normalise(order.asset)
-        holdings = [
-            holding
-            for spelling in dict.fromkeys([order.asset, name])
-            for holding in file.list_holdings(spelling)
-            if order.issuer in (b"", holding.issuer)
-        ]
-        if not holdings:
-            if order.issuer:
-                return order
+    def _find_issuer(self, order: PaymentOrder) -> PaymentOrder:
+        if order.issuer:
+            return order
+        file, name = self._service.file, normalise_text(order.asset)
+        issuers = {key for spelling in {order.asset, name} for key in file.list_issuers(spelling)}
+        if not issuers:
             raise Refused(Cause.NO_FUNDS, f"it is 0 {name}")
-        issuer, asset, _, _ = holdings[0]
-        if any(holding.issuer != issuer for holding in holdings):
+        if len(issuers) > 1:
             raise Refused(Cause.AMBIGUOUS_ASSET, "give the `issuer`, as the balance shows it")
-        if not order.issuer and file.find_usual_issuer(name) not in (None, issuer):
+        if file.find_usual_issuer(name) not in (None, *issuers):
             detail = "the last payment by this bare name had another issuer, so give the `issuer`"
             raise Refused(Cause.AMBIGUOUS_ASSET, detail)
-        return order._replace(issuer=issuer, asset=asset)
+        return order._replace(issuer=issuers.pop())
+
+    def _choose_spelling(self, order: PaymentOrder) -> PaymentOrder:
+        """Keep the given spelling if its coins suffice, or if the node has none in NFC."""
+        name = normalise_text(order.asset)
+        if name == order.asset:
+            return order
+        list_holdings = partial(self._service.file.list_holdings, issuer=order.issuer)
+        suffices = sum(holding.amount for holding in list_holdings(order.asset)) >= order.amount
+        return order if suffices or not list_holdings(name) else order._replace(asset=name)

@@ -8,22 +8,19 @@ from functools import partial
 from typing import TypeVar
 
 from tmesh.fusion.encoding import DIGEST_BYTES
-from tmesh.node.ledger.call_ids import normalise
 from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.requests import SHORT_ID_BYTES
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.waits import catch_up, run_query
 from tmesh.payments.account import Cursor, HistoryRow, Holding
 from tmesh.payments.receipts import Receipt
-from tmesh.payments.transfers import Coin
+from tmesh.payments.transfers import Coin, normalise_text
 from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput
 
 log = logging.getLogger("tmesh.node")
 
 _Row = TypeVar("_Row")
-
-#: The commands print this many bytes of a transfer's id.
-_SHORT_ID_BYTES = 8
 
 
 class LedgerReader:
@@ -36,15 +33,15 @@ class LedgerReader:
         self._loop = asyncio.get_running_loop()
         self._thread = threading.current_thread()
 
-    async def list_holdings(self, owner: bytes, asset: str | None) -> Listing[Holding]:
-        """List an owner's totals: all, or those of a name as it is spelt, and in NFC."""
-        spellings = [None] if asset is None else dict.fromkeys([asset, normalise(asset)])
+    async def list_holdings(
+        self, owner: bytes, asset: str | None, issuer: bytes | None
+    ) -> Listing[Holding]:
+        """List an owner's totals. `asset` selects a name as it is spelt, and in NFC."""
+        spellings = {asset, asset and normalise_text(asset)}
 
         def query() -> list[Holding]:
-            holdings = (
-                each for name in spellings for each in self._file.list_holdings(name, owner)
-            )
-            return sorted(holding for holding in holdings if self._knows(owner, holding.team))
+            lists = (self._file.list_holdings(name, issuer, owner) for name in spellings)
+            return sorted(each for rows in lists for each in rows if self._knows(owner, each.team))
 
         return await self._list_freshly(query)
 
@@ -81,9 +78,9 @@ class LedgerReader:
     def find_receipt(self, transfer_id: bytes) -> Receipt | None:
         """Return the receipt of a commit, by its id or the start of that. Any thread may ask."""
         if not isinstance(transfer_id, bytes) or not (
-            _SHORT_ID_BYTES <= len(transfer_id) <= DIGEST_BYTES
+            SHORT_ID_BYTES <= len(transfer_id) <= DIGEST_BYTES
         ):
-            raise InvalidInput(f"id must be {DIGEST_BYTES} bytes, or the first {_SHORT_ID_BYTES}")
+            raise InvalidInput(f"id must be {DIGEST_BYTES} bytes, or the first {SHORT_ID_BYTES}")
         query = partial(self._find_receipt, transfer_id)
         if threading.current_thread() is not self._thread:
             return asyncio.run_coroutine_threadsafe(

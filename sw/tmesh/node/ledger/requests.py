@@ -22,6 +22,9 @@ _GRACE = 2.0
 
 _MAX_ID_LENGTH = 200
 
+#: The commands print this many bytes of a transfer's id. They suffice to find its receipt.
+SHORT_ID_BYTES = 8
+
 Replies = Generator[dict[str, Any], None, None]
 
 #: Sends a command and its arguments to the node, and yields the replies. It also takes the seconds
@@ -74,11 +77,15 @@ class LedgerRequests:
         return self.transfer("pay", arguments | {"id": choose_id(call_id)}, timeout)
 
     def list_owned(
-        self, call: Literal["balance", "coins"], owner: KeyName | None, asset: str | None = None
+        self,
+        call: Literal["balance", "coins"],
+        owner: KeyName | None,
+        asset: str | None = None,
+        issuer: KeyName | None = None,
     ) -> dict[str, Any]:
         """Return the reply with the holdings or the coins of the node, or of another `owner`."""
-        arguments = self._name_key("owner", owner) | ({} if asset is None else {"asset": asset})
-        return self.ask("ledger", {call: arguments})
+        arguments = self._name_key("owner", owner) | self._name_key("issuer", issuer)
+        return self.ask("ledger", {call: arguments | ({} if asset is None else {"asset": asset})})
 
     def look_up(self, call_id: str) -> dict[str, Any] | None:
         """Return the commit of a call, or None if it cannot commit. Raises `MayStillCommit`."""

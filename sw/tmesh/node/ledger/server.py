@@ -15,11 +15,11 @@ from tmesh.support.errors import InvalidInput
 _ORDER_OPTIONS = ("memo", "team", "id", "timeout")
 
 #: The required and the optional arguments of each call.
-_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
+LEDGER_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "issue": (("amount", "asset"), ("to", *_ORDER_OPTIONS)),
     "pay": (("amount", "asset", "to"), ("issuer", *_ORDER_OPTIONS)),
     "lookup": (("id",), ()),
-    "balance": ((), ("owner", "asset")),
+    "balance": ((), ("owner", "asset", "issuer")),
     "coins": ((), ("owner",)),
     "submit": (("body",), ("proofs", "timeout")),
     "receipt": (("id",), ()),
@@ -98,12 +98,12 @@ def _describe_freshness(listing: Listing[Any]) -> dict[str, Any]:
 
 def _check_call(call: object) -> tuple[str, dict[str, Any]]:
     """Return a call's name and arguments. An ignored argument could cost money, so none passes."""
-    if not isinstance(call, dict) or len(call) != 1 or not call.keys() <= _ARGUMENTS.keys():
-        raise InvalidInput(f"ledger: give exactly one call of {', '.join(_ARGUMENTS)}")
+    if not isinstance(call, dict) or len(call) != 1 or not call.keys() <= LEDGER_ARGUMENTS.keys():
+        raise InvalidInput(f"ledger: give exactly one call of {', '.join(LEDGER_ARGUMENTS)}")
     ((name, arguments),) = call.items()
     if not isinstance(arguments, dict):
         raise InvalidInput(f"{name}: its arguments must be an object")
-    required, optional = _ARGUMENTS[name]
+    required, optional = LEDGER_ARGUMENTS[name]
     if unknown := [key for key in arguments if key not in required + optional]:
         known = ", ".join(required + optional) or "none"
         raise InvalidInput(f"{name}: {unknown[0][:40]!r} is no argument; it takes {known}")

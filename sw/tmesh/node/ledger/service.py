@@ -36,7 +36,7 @@ from tmesh.payments.replica import believe_by_default
 from tmesh.payments.roster import SwarmRoster, find_team
 from tmesh.payments.state import TransferResult
 from tmesh.payments.store import DamagedState
-from tmesh.support.errors import FileError
+from tmesh.support.errors import FileError, LinkError
 
 log = logging.getLogger("tmesh.node")
 
@@ -92,6 +92,7 @@ class LedgerService:
             follows_all=None if follow is None else follow == "all",
             signer=home.swarm.genesis.find_signer(home.secret),
         )
+        self.keeper.unchecked_teams.update(self.keeper.replicas)  # its file may have been restored
         self.events = LedgerEvents(self.keeper, ports.stopped)
         self.freshness = Freshness(self.keeper, surroundings)
         self._has_started = False
@@ -106,13 +107,17 @@ class LedgerService:
         #: The reports that the agent held in each final slot, until that is applied.
         self._reports: dict[Slot, Mapping[int, bytes]] = {}
         ports.stopped.add_done_callback(lambda _: self._cancel_judging())
+        self._path = home.ledger
+        #: The slots whose loss the log has told.
+        self._lost_slots = set[Slot]()
         self._scrub = self.file.scrub()
         self._check_file()
 
-    @property
-    def has_stopped(self) -> bool:
-        """Whether the node has stopped, so that its file may be closed."""
-        return self._ports.stopped.done()
+    def check_running(self) -> None:
+        """Raise `LinkError` if the node has stopped, so that its file may be closed."""
+        if self._ports.stopped.done():
+            cause = self._ports.stopped.exception()
+            raise LinkError("the node is not running" + ("" if cause is None else f": {cause}"))
 
     def attach(self, agent: SectionAgent, mandate: Mandate) -> None:
         """Vote through `agent`. A node that has left its swarm has none, and only serves blocks."""
@@ -238,6 +243,15 @@ class LedgerService:
         except DamagedState as damage:
             self.keeper.start_rebuild(str(damage))
             self.keeper.finish_rebuild()
+        self._warn_of_gaps()
+
+    def _warn_of_gaps(self) -> None:
+        for team, replica in self.keeper.replicas.items():
+            if replica.is_replaying and (slot := replica.state.slot) not in self._lost_slots:
+                self._lost_slots.add(slot)
+                advice = "if no neighbour has it, restore a backup"
+                lost = self._path, slot.number, name_team(team), advice
+                log.warning("%s: it has lost slot %d of %s; %s", *lost)
 
     def _note_rebuild(self, reason: str) -> None:
         if reason:
@@ -245,6 +259,8 @@ class LedgerService:
             self._scrub = self.file.scrub()
             self._cancel_judging()
             self.events.recall_entries()
+        if not self.keeper.is_rebuilding:
+            self._warn_of_gaps()
         self.events.note_change()
         self.plan_step()
 

@@ -9,6 +9,7 @@ from tmesh.node.ledger.waits import await_verdict
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.transfers import NEVER, Transfer
+from tmesh.payments.wallet import LIFETIME_BLOCKS
 
 #: After these causes, the order is as good as before, and only its transfer may need replacing.
 _BAD_LUCK = (Cause.EXPIRED, Cause.SPENT_INPUT, Cause.RIVAL)
@@ -39,7 +40,7 @@ class Settler:
         transfer = Transfer.decode(entry.body)
         if was_listed and self._keeper.has_failed(transfer):
             return None
-        was_undecided = False
+        undecided = 0
         with self._reserve_inputs(transfer):
             while True:
                 try:
@@ -49,12 +50,13 @@ class Settler:
                 was_listed = True
                 if isinstance(outcome, Receipt):
                     return outcome
-                if outcome == Cause.UNDECIDED and transfer.expiry != NEVER:
-                    was_undecided = True  # a busy judge is no refusal
+                has_tries = transfer.expiry != NEVER or undecided < LIFETIME_BLOCKS
+                if outcome == Cause.UNDECIDED and has_tries:
+                    undecided += 1  # a busy judge is no refusal
                 elif outcome not in _BAD_LUCK:
                     return await self._cancel(entry, transfer, outcome)
                 if self._keeper.has_failed(transfer):
-                    if was_undecided:
+                    if undecided:
                         raise Refused(Cause.UNDECIDED)
                     return None
 

@@ -10,7 +10,7 @@ from tmesh.node.ledger.service import LedgerService
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.state import TransferResult
-from tmesh.support.errors import LinkError
+from tmesh.payments.store import LogId
 
 _Answer = TypeVar("_Answer")
 
@@ -28,8 +28,7 @@ async def run_query(service: LedgerService, query: Callable[[], _Answer]) -> _An
     """Return the result of a query, as `run_call` does. A crash cannot take back what it saw."""
 
     async def commit_and_query() -> _Answer:
-        if service.has_stopped:
-            raise LinkError("the node is not running")
+        service.check_running()
         service.file.commit()
         return query()
 
@@ -49,8 +48,9 @@ async def catch_up(service: LedgerService, *, spares_judge: bool = False) -> lis
     warning for each ledger that may still be stale. With `spares_judge`, the wait ends while a
     block waits for the judge, since the caller may be that judge.
     """
+    service.check_running()
     freshness = service.freshness
-    running = {team: service.count_running(team) for team in service.keeper.teams}
+    running = {LogId(team, team): service.count_running(team) for team in service.keeper.teams}
     targets = freshness.list_targets()
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(service.patience):

@@ -3,6 +3,7 @@
 import contextlib
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 from zlib import crc32
@@ -61,6 +62,8 @@ class CheckedTables:
             self._file = sqlite3.connect(
                 address + mode, timeout=OPENING_PATIENCE, isolation_level=None, uri=True
             )
+        # Damaged text then fails its checksum, and not the query.
+        self._file.text_factory = partial(str, encoding="utf-8", errors="replace")
 
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""
@@ -157,8 +160,10 @@ class CheckedTables:
 
 
 def compute_checksum(fields: Iterable[object]) -> int:
-    """Return the CRC-32 of a row: of each blob's bytes, and of each other field's `ascii`."""
+    """Return the CRC-32 of a row: of each blob, each text with a quote mark, and each numeral."""
     checksum = 0
     for field in fields:
-        checksum = crc32(field if type(field) is bytes else ascii(field).encode(), checksum)
+        if not isinstance(field, bytes):
+            field = field.encode() + b"'" if isinstance(field, str) else repr(field).encode()
+        checksum = crc32(field, checksum)
     return checksum

@@ -13,6 +13,7 @@ from tmesh.fusion.encoding import DIGEST_BYTES
 from tmesh.node.storage import ledger_schema as schema
 from tmesh.node.storage.checked_tables import Row
 from tmesh.node.storage.ledger_schema import VERSION
+from tmesh.node.storage.wallet_tables import StoredCall as StoredCall
 from tmesh.node.storage.wallet_tables import WalletTables
 from tmesh.payments.receipts import is_receipt
 from tmesh.payments.store import BlockChanges, DamagedState, LogId, SlotCounts
@@ -151,6 +152,10 @@ class LedgerFile(WalletTables):
 
     # Repairs
 
+    def describe_conflict(self) -> DamagedState:
+        """Return the error for intact rows that contradict each other, as if one has gone."""
+        return DamagedState(f"{self._path}: it is damaged, since its tables disagree")
+
     def scrub(self) -> Iterator[None]:
         """Check each row of the file, and yield between short steps."""
         return self._scrub_tables(schema.TABLES)
@@ -234,9 +239,9 @@ class LedgerFile(WalletTables):
             self._write(f"DROP TABLE old_{table}")
 
     def _migrate_call(self, call_id: str, request: str, entry: SignedTransfer) -> None:
-        self.write_call(call_id, entry)
         paid = Transfer.decode(entry.body).outputs[0]
         _, named_issuer, *_ = json.loads(request)
+        self.write_call(call_id, StoredCall(entry, is_bare=not named_issuer))
         if not named_issuer:
             self.write_usual_issuer(paid.asset, paid.issuer)
 

@@ -13,7 +13,7 @@ COUNTS = Table("counts", "team TEXT, reached INTEGER, wanted INTEGER", is_derive
 NAMES = Table("names", "asset TEXT, issuer BLOB", is_derived=False)
 CALLS = Table(
     "calls",
-    "id TEXT, id_hash INTEGER, body BLOB, proofs BLOB",
+    "id TEXT, id_hash INTEGER, body BLOB, proofs BLOB, is_bare INTEGER",
     is_derived=False,
     has_long_rows=True,
 )
@@ -47,8 +47,8 @@ HISTORY = Table(
 #: A rebuild empties these tables. It keeps the history, so that cursors stay valid.
 REBUILT = (HOLDINGS, WALLET, SIGNED, LOGS, SLOTS, OUTPUTS, IMPORTS, COMMITS, ITEMS)
 
-#: In the order of a scrub, which starts with those that a wallet's answers come from.
-TABLES = (NODE, COUNTS, NAMES, CALLS, HISTORY, *REBUILT)
+#: In the order of a scrub. It starts with the short tables, and those that a balance comes from.
+TABLES = (NODE, COUNTS, NAMES, *REBUILT, CALLS, HISTORY)
 
 STATEMENTS = (
     *(table.definition for table in TABLES),

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import NamedTuple
 from zlib import crc32
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
@@ -17,12 +18,17 @@ from tmesh.node.storage.ledger_schema import (
     WALLET,
 )
 from tmesh.payments.account import Cursor, HistoryRow, Holding, sum_coins
-from tmesh.payments.transfers import Coin, Output
-
-_NONCE_BYTES = 8
+from tmesh.payments.transfers import NONCE_BYTES, Coin, Output
 
 #: The most ids in one query. Older versions of SQLite take 999 values.
 _IDS_AT_ONCE = 512
+
+
+class StoredCall(NamedTuple):
+    """The last transfer that was signed for a call, and whether the call named no issuer."""
+
+    entry: SignedTransfer
+    is_bare: bool = False
 
 
 class WalletTables(CheckedTables):
@@ -77,27 +83,42 @@ class WalletTables(CheckedTables):
         """Tell whether a team keeps any of the owner's coins."""
         return self._find_row(HOLDINGS, "team = ? LIMIT 1", team) is not None
 
-    def list_holdings(self, asset: str | None = None, owner: bytes | None = None) -> list[Holding]:
-        """List the owner's totals, or those of another `owner`: all, or those of an asset's name.
+    def find_coin(self, output_id: bytes) -> Output | None:
+        """Return an output of the wallet, if it is there."""
+        row = self._find_row(WALLET, "id = ?", output_id)
+        return None if row is None else _read_coin(row).output
 
-        For another key, that reads all outputs.
+    def list_issuers(self, asset: str) -> list[bytes]:
+        """List up to two issuers of the owner's coins with an asset's name."""
+        first = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer LIMIT 1", asset)
+        last = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer DESC LIMIT 1", asset)
+        return sorted({row[1] for row in (first, last) if row is not None})
+
+    def list_holdings(
+        self, asset: str | None = None, issuer: bytes | None = None, owner: bytes | None = None
+    ) -> list[Holding]:
+        """List the totals with an `asset`'s name and an `issuer`. None stands for any.
+
+        For another `owner` than that of the file, this reads all outputs.
         """
-        if owner not in (None, self.owner):
-            coins = self._stream_coins(owner)
-            return sum_coins(coin for coin in coins if asset in (None, coin.output.asset))
-        condition = ("1",) if asset is None else ("asset = ?", asset)
-        rows = self._list_rows(HOLDINGS, *condition)
-        return sorted(Holding(issuer, name, team, int(total)) for name, issuer, team, total in rows)
+        wanted = {"asset": asset, "issuer": issuer}
+        wanted = {column: field for column, field in wanted.items() if field is not None}
+        condition = " AND ".join(f"{column} = ?" for column in wanted) or "1"
+        if owner is not None and owner != self.owner:
+            return sum_coins(self._stream_coins(owner, condition, *wanted.values()))
+        rows = self._list_rows(HOLDINGS, condition, *wanted.values())
+        return sorted(Holding(key, name, team, int(total)) for name, key, team, total in rows)
 
     def list_coins(self, owner: bytes) -> list[Coin]:
         """List the known unspent outputs of any key. For another's key, that reads all outputs."""
         return sorted(self._stream_coins(owner))
 
-    def _stream_coins(self, owner: bytes) -> Iterator[Coin]:
-        yield from map(_read_coin, self._list_rows(WALLET, "owner = ?", owner))
+    def _stream_coins(self, owner: bytes, condition: str = "1", *values: object) -> Iterator[Coin]:
+        condition = f"owner = ? AND {condition}"
+        yield from map(_read_coin, self._list_rows(WALLET, condition, owner, *values))
         if owner != self.owner:
-            is_new = "owner = ? AND id NOT IN (SELECT id FROM wallet)"
-            yield from map(_read_coin, self._list_rows(OUTPUTS, is_new, owner))
+            condition += " AND id NOT IN (SELECT id FROM wallet)"
+            yield from map(_read_coin, self._list_rows(OUTPUTS, condition, owner, *values))
 
     def _change_holdings(self, coins: Iterable[Coin], sign: int) -> None:
         changes = Counter[tuple[str, bytes, str]]()
@@ -117,35 +138,42 @@ class WalletTables(CheckedTables):
 
     # Calls
 
-    def find_call(self, call_id: str) -> SignedTransfer | None:
-        """Return the last transfer that was signed for the call with this id, if any."""
+    def find_call(self, call_id: str) -> StoredCall | None:
+        """Return the call with this id, if a transfer was signed for it."""
         rows = list(self._list_rows(CALLS, "id = ? OR id_hash = ?", call_id, _hash_id(call_id)))
-        return next((SignedTransfer(*row[2:]) for row in rows if row[0] == call_id), None)
+        for stored_id, _, body, proofs, is_bare in rows:
+            if stored_id == call_id:
+                return StoredCall(SignedTransfer(body, proofs), bool(is_bare))
+        return None
 
-    def write_call(self, call_id: str, entry: SignedTransfer | None) -> None:
-        """Store a call's transfer in place of any earlier one. None forgets the call."""
-        if entry is None:
+    def write_call(self, call_id: str, call: StoredCall | None) -> None:
+        """Store a call, in place of any with this id. None forgets the call."""
+        if call is None:
             self._write("DELETE FROM calls WHERE id = ?", [(call_id,)])
         else:
-            self._write_rows(CALLS, [(call_id, _hash_id(call_id), *entry)], "REPLACE")
+            row = call_id, _hash_id(call_id), *call.entry, int(call.is_bare)
+            self._write_rows(CALLS, [row], "REPLACE")
 
     def find_usual_issuer(self, asset: str) -> bytes | None:
         """Return the issuer that a bare name meant in the last payment by that name, if any."""
         row = self._find_row(NAMES, "asset = ?", asset)
         return None if row is None else row[1]
 
-    def write_usual_issuer(self, asset: str, issuer: bytes) -> None:
-        """Store the issuer that a bare name has meant."""
-        self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
+    def write_usual_issuer(self, asset: str, issuer: bytes | None) -> None:
+        """Store the issuer that a bare name has meant. None forgets it."""
+        if issuer is None:
+            self._write("DELETE FROM names WHERE asset = ?", [(asset,)])
+        else:
+            self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
 
     def find_signed(self, nonce: int) -> bytes | None:
         """Return the id of the first commit with a nonce that needed the owner's signature."""
-        row = self._find_row(SIGNED, "nonce = ?", nonce.to_bytes(_NONCE_BYTES))
+        row = self._find_row(SIGNED, "nonce = ?", nonce.to_bytes(NONCE_BYTES))
         return None if row is None else row[1]
 
     def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
         """Store the nonces and ids of commits that needed the owner's signature."""
-        rows = [(nonce.to_bytes(_NONCE_BYTES), transfer_id) for nonce, transfer_id in commits]
+        rows = [(nonce.to_bytes(NONCE_BYTES), transfer_id) for nonce, transfer_id in commits]
         self._write_rows(SIGNED, rows, "INSERT OR IGNORE")
 
     # The history
@@ -155,7 +183,7 @@ class WalletTables(CheckedTables):
         if not rows:
             return
         stored = self._list_rows(HISTORY, "team = ? AND height = ?", rows[0].team, rows[0].height)
-        known = {(row[-1], row[2]) for row in stored}
+        known = {(transfer_id, part) for _, _, part, *_, transfer_id in stored}
         last = self._find_row(HISTORY, "1 ORDER BY position DESC LIMIT 1")
         cursor = Cursor() if last is None else Cursor(*last[:2])
         parts = Counter[bytes]()
@@ -181,6 +209,7 @@ class WalletTables(CheckedTables):
 
     def _cut_history(self) -> None:
         """Delete the history from its first damaged or missing row on."""
+        self._write("REINDEX history")
         intact = 0
         for *fields, checksum in self._query("SELECT * FROM history ORDER BY position"):
             if fields[0] == intact + 1 and compute_checksum(fields) == checksum:

@@ -10,8 +10,9 @@ import pytest
 from tests.sw.node.handover.test_handover import certify_offline
 from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
 from tests.sw.node.ledger.test_teams import make_teams
-from tests.sw.node.swarms import simulated
-from tmesh import Node, merge
+from tests.sw.node.swarms import simulated, split
+from tests.sw.payments.bench import SECOND_GENESIS, Bench, certify, credit, make_block
+from tmesh import Node, TMeshError, merge
 from tmesh.node.home import SEALS, Home
 from tmesh.node.storage import checked_tables, ledger_schema, records
 from tmesh.node.storage.ledger_file import LedgerFile
@@ -146,8 +147,9 @@ async def test_a_damaged_id_cannot_hide_its_call(tmp_path, monkeypatch):
     async with running(folders) as nodes:
         with pytest.raises(MayStillCommit, match="`calls` is damaged"):
             await nodes[3].ledger.pay(30, "credit", 0, id="rent")
-        with pytest.raises(FileError, match="`calls` is damaged"):
-            await nodes[3].wait()
+        for call in (nodes[3].wait, nodes[3].ledger.balance):
+            with pytest.raises(TMeshError, match="`calls` is damaged"):
+                await call()
 
 
 @simulated
@@ -175,7 +177,7 @@ async def test_a_block_that_spends_a_lost_row_starts_a_rebuild(tmp_path, caplog)
 
 
 @simulated
-async def test_a_rebuild_keeps_the_blocks_after_a_damaged_one(tmp_path):
+async def test_a_rebuild_keeps_the_blocks_after_a_damaged_one(tmp_path, caplog):
     """The only neighbour has the damaged block, but not the later ones."""
     folders = make_swarm(tmp_path, ledger=2)
     async with running(folders) as nodes:
@@ -188,6 +190,7 @@ async def test_a_rebuild_keeps_the_blocks_after_a_damaged_one(tmp_path):
     async with running(folders[:1]) as (node,):
         stale = await node.ledger.balance()
         assert (stale, len(stale.warnings)) == ([], 1)
+        assert "it has lost slot 0" in caplog.text
         async with running(folders[3:]) as (lagging,):
             await asyncio.sleep(3)
             assert await count_credit([node, lagging]) == [70, 30]
@@ -247,3 +250,53 @@ async def test_no_second_value_since_the_seal_waits_for_the_lost_block(tmp_path)
         async with running(folders[1:]):
             await asyncio.sleep(5)
             assert list(folders[0].glob(f"{SEALS}/*/all-0.seal"))
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        "UPDATE commits SET id = randomblob(32)",
+        "UPDATE wallet SET asset = CAST(x'ff' AS TEXT), amount = amount + 1",
+        "UPDATE holdings SET amount = CAST(x'ff' AS TEXT)",
+    ],
+)
+@simulated
+async def test_a_row_that_no_query_finds_neither_repeats_nor_blocks_a_payment(
+    tmp_path, monkeypatch, damage
+):
+    folders, history = await fill_each_table(tmp_path)
+    monkeypatch.setattr(LedgerFile, "scrub", lambda file: iter(()))
+    with open_file(folders[3]) as file:
+        file.execute(damage)
+    async with running(folders) as nodes:
+        assert (await nodes[3].ledger.pay(30, "credit", 0, id="rent")).id == history[1].id
+        await nodes[3].ledger.pay(75, "credit", 1)
+        assert await count_credit(nodes) == [25, 75, 0, 0, 0]
+
+
+@simulated
+async def test_a_lost_output_does_not_make_a_transfer_in_doubt_count_as_failed(
+    tmp_path, monkeypatch
+):
+    folders, _ = await fill_each_table(tmp_path)
+    async with running(folders) as nodes:
+        split(3)
+        with pytest.raises(MayStillCommit):
+            await nodes[3].ledger.pay(70, "credit", 1, id="open", timeout=1)
+    monkeypatch.setattr(LedgerFile, "scrub", lambda file: iter(()))
+    with open_file(folders[3]) as file:
+        file.execute("UPDATE outputs SET id = randomblob(33)")
+    async with running(folders[3:4]) as (node,):
+        with pytest.raises(MayStillCommit, match="no verdict"):
+            await node.ledger.lookup("open")
+
+
+def test_no_second_value_since_a_doubted_slot_stays_closed_during_the_rebuild():
+    bench = Bench(SECOND_GENESIS)
+    (coin,) = bench.issue_coins(credit(5))
+    slot = bench.state.slot
+    block = make_block(bench.state.tip, [], [bench.sign([coin], [credit(6)])], marks=1, version=2)
+    bench.keeper.add_certificate(certify(bench.roster.genesis, slot, block))
+    while bench.keeper.advance(None):
+        assert not bench.keeper.admits_slot(slot)
+    assert "unbalanced" in bench.replica.halted

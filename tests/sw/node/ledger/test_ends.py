@@ -1,6 +1,7 @@
 """Three ends: a call commits, is refused for good, or may still commit. Money is never guessed."""
 
 import asyncio
+import enum
 import pickle
 
 import pytest
@@ -177,3 +178,37 @@ async def test_a_judge_reads_the_ledger_without_waiting_for_its_own_block(tmp_pa
         for _ in range(2):
             await nodes[0].ledger.issue(5, "credit", to=1)
         assert (balances, nodes[1].status()["ledger"]["judge_failures"]) == ([[], [5]], 0)
+
+
+@simulated
+async def test_a_refused_payment_does_not_fix_the_meaning_of_a_bare_name(tmp_path):
+    async def doubt_rent(transfer, spent):
+        return float(transfer.memo != "rent")
+
+    async with running(make_swarm(tmp_path), doubt_rent) as nodes:
+        ledger = nodes[1].ledger
+        await nodes[2].ledger.issue(5, "credit", to=1)
+        await expect_refusal(ledger.pay(5, "credit", 0, memo="rent"), Cause.DISBELIEVED)
+        await ledger.pay(5, "credit", 2, issuer=2)
+        await nodes[0].ledger.issue(5, "credit", to=1)
+        await ledger.pay(5, "credit", 0)
+
+
+@simulated
+async def test_a_name_in_another_form_still_pays_its_nfc_beside_a_few_such_coins(tmp_path):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        ledger = node.ledger
+        await ledger.issue(100, DECOMPOSED)
+        await ledger.submit(Transfer([], [Output(ledger.key, DECOMPOSED, 1, ledger.key)]))
+        receipts = [await ledger.pay(amount, DECOMPOSED, BOB.public) for amount in (50, 1)]
+        assert [each.transfer.outputs[0].asset for each in receipts] == ["Gebühr", DECOMPOSED]
+
+
+@simulated
+async def test_an_enumeration_serves_as_an_asset_and_as_an_id(tmp_path):
+    words, folders = enum.StrEnum("Words", ["CREDIT", "RENT"]), make_swarm(tmp_path, 1)
+    for _ in range(2):
+        async with running(folders) as (node,):
+            await node.ledger.issue(5, words.CREDIT, id="mint")
+            await node.ledger.pay(2, words.CREDIT, BOB.public, id=words.RENT)
+            assert await count_credit([node]) == [3]

@@ -22,7 +22,7 @@ from tmesh import Client, LinkError, Node, TMeshError, merge
 from tmesh.node import testnet
 from tmesh.node.home import SETTINGS, SWARM, Home
 from tmesh.node.storage.journal import Journal
-from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.node.storage.ledger_file import LedgerFile, StoredCall
 from tmesh.payments import MayStillCommit, SignedTransfer
 from tmesh.support.errors import FileError
 
@@ -258,7 +258,7 @@ def test_processes_take_fifty_kills_a_full_disk_and_lost_datagrams(tmp_path):
 
 
 def test_a_file_takes_no_write_after_a_failed_one(tmp_path):
-    call = SignedTransfer(bytes(20_000), b"")
+    call = StoredCall(SignedTransfer(bytes(20_000), b""))
     with contextlib.closing(LedgerFile(tmp_path / "a.ledger")) as file:
         file._file.execute("PRAGMA max_page_count = 1")
         with pytest.raises(FileError, match="full"):

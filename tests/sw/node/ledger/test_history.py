@@ -3,16 +3,19 @@
 import asyncio
 import gc
 import tracemalloc
+from unittest import mock
 
 import pytest
 
-from tests.sw.node.ledger.books import make_swarm, running
+from tests.sw.node.ledger.books import count_credit, make_swarm, running
 from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
 from tests.sw.node.ledger.test_teams import make_teams
-from tests.sw.node.swarms import now, simulated, split
+from tests.sw.node.swarms import Air, now, simulated, split
 from tmesh import InvalidInput, Node
+from tmesh.consensus.wire import Signer
 from tmesh.payments import Cause, MayStillCommit, Output, Transfer
 from tmesh.payments.account import list_history_rows
+from tmesh.payments.store import LogId
 
 ME, YOU, BANK = (bytes([number]) * 32 for number in (1, 2, 3))
 
@@ -227,3 +230,59 @@ async def test_dust_costs_a_balance_and_a_refusal_no_memory(tmp_path):
         await ledger.pay(1000, "dust", BOB.public)
         assert [each.amount for each in await ledger.balance(asset="dust")] == [7000]
         assert await ledger.balance(asset="credit") == []
+
+
+@pytest.mark.parametrize("follow", ["all", "own"])
+@pytest.mark.parametrize("size", [1, 4])
+@simulated
+async def test_no_false_lack_of_funds_follows_a_payment_from_another_team(tmp_path, follow, size):
+    folders = make_teams(tmp_path, follow, a=[0], b=range(1, 1 + size))
+    async with running(folders[:-1]) as nodes:
+        await nodes[0].ledger.issue(50, "credit", to=size)
+        await asyncio.sleep(2)
+        async with Node(folders[-1]) as node:
+            await node.ledger.pay(50, "credit", 0)
+
+
+@simulated
+async def test_a_lagging_neighbour_that_answers_first_hides_no_block(tmp_path, monkeypatch):
+    folders = make_swarm(tmp_path, ledger=2)
+    async with running(folders[:3]) as nodes:
+        await nodes[0].ledger.issue(50, "credit", to=3)
+        monkeypatch.setattr(nodes[1]._host.ledger.keeper.logs, "_describe", lambda _: (0, bytes(8)))
+        # The one neighbour with the block cannot deliver it before the third has answered.
+        monkeypatch.setattr(nodes[0]._host.ledger.keeper.store, "read_item", lambda *_: b"")
+        Air.links = lambda source, target: {source, target} != {2, 3}
+        async with Node(folders[3]) as node:
+            asyncio.get_running_loop().call_later(0.2, split)
+            assert await count_credit([node]) == [50]
+
+
+@simulated
+async def test_another_teams_liar_cannot_keep_a_small_team_from_paying(tmp_path, monkeypatch):
+    folders = make_teams(tmp_path, "all", a=(0, 1), b=range(2, 6), c=[6])
+    async with running(folders[1:6]) as others:
+        logs = others[1]._host.ledger.keeper.logs
+        monkeypatch.setattr(logs, "_describe", lambda _: (2**31, bytes(8)))
+        logs._turns.update(dict.fromkeys([LogId("a/", "a/"), LogId("c/", "c/")]))
+        async with running([folders[0], folders[6]]) as nodes:
+            await nodes[0].ledger.issue(1, "credit", timeout=1)
+            await nodes[1].ledger.issue(1, "credit", timeout=15)
+
+
+@simulated
+async def test_many_issuers_of_one_name_slow_no_call_that_names_its_issuer(tmp_path):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        ledger, liars = node.ledger, [Signer.simulated(number, 5) for number in range(50)]
+        await ledger.issue(100, "credit")
+        for liar in liars:
+            issue = Transfer([], [Output(liar.public, "credit", 1, ledger.key)])
+            await ledger.submit(issue.sign(ledger.swarm_id, [liar.secret]))
+        file = node._host.ledger.file
+        with mock.patch.object(file, "_check_row", wraps=file._check_row) as check_row:
+            assert await ledger.balance(asset="credit", issuer=0) == [
+                (ledger.key, "credit", "", 100)
+            ]
+            await expect_refusal(ledger.pay(1, "credit", BOB.public), Cause.AMBIGUOUS_ASSET)
+            await ledger.pay(1, "credit", BOB.public, issuer=0)
+        assert check_row.call_count < len(liars)

@@ -17,8 +17,8 @@ def list_warnings(line):
 
 
 def test_each_call_and_argument_beside_the_ledger_gets_a_warning():
-    arguments = {key for keys in server._ARGUMENTS.values() for key in keys[0] + keys[1]}
-    for key in (*server._ARGUMENTS, *arguments, "ID"):
+    arguments = {key for keys in server.LEDGER_ARGUMENTS.values() for key in keys[0] + keys[1]}
+    for key in (*server.LEDGER_ARGUMENTS, *arguments, "ID"):
         (warning,) = list_warnings(json.dumps({"ledger": PAY, key: {}}))
         assert "`ledger`" in warning
 

@@ -48,7 +48,7 @@ async def test_the_beliefs_decide_and_a_refused_payment_can_never_commit(tmp_pat
             return
         assert not (await expect_refusal(call, cause)).may_commit
     file = LedgerFile(next(folders[0].glob("*.ledger")), read_only=True)
-    entry = file.find_call("a")
+    entry = file.find_call("a").entry
     file.close()
     async with running(folders) as nodes:  # all now believe in it, and a liar lists it again
         await expect_refusal(nodes[3].ledger.submit(entry), Cause.EXPIRED)

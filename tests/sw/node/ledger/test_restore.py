@@ -5,10 +5,13 @@ import shutil
 
 import pytest
 
+from tests.sw.node.handover.test_handover import change_members
 from tests.sw.node.ledger.books import count_credit, make_swarm, running
 from tests.sw.node.ledger.test_calls import expect_refusal
+from tests.sw.node.ledger.test_teams import list_teams, make_teams
 from tests.sw.node.swarms import simulated, split
 from tmesh import InvalidInput, Node, merge
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import SWARM, Home
 from tmesh.payments import Cause, MayStillCommit, Output, Transfer
 
@@ -125,3 +128,52 @@ async def test_a_cursor_is_refused_where_a_restore_has_changed_the_history(tmp_p
                 await anext(node.ledger.watch(lost))
             await node.ledger.issue(3, "credit")
         assert [row.amount for row in await node.ledger.history(kept)] == [3, 3]
+
+
+@pytest.mark.parametrize("follow", ["all", "own"])
+@simulated
+async def test_a_node_finds_its_ids_and_coins_in_a_team_that_it_has_left(tmp_path, follow):
+    folders = make_teams(tmp_path, follow, a=(0, 1), b=(1, 2))
+    async with running(folders) as nodes:
+        minted = await nodes[0].ledger.issue(5, "credit", id="mint")
+        await change_members(
+            nodes, folders, SectionRules(ledger=True, teams=list_teams(a=[1], b=range(3)))
+        )
+    async with running(folders[1:]):
+        async with running(folders[:1]):
+            await asyncio.sleep(3)
+        restore(folders[0], None)
+        async with Node(folders[0]) as node:
+            assert (await node.ledger.issue(5, "credit", id="mint")).id == minted.id
+            await node.ledger.pay(5, "credit", 2)
+
+
+@simulated
+async def test_a_team_of_one_fetches_its_lost_blocks_from_a_follower(tmp_path):
+    folders = make_teams(tmp_path, "all", a=[0], b=[1])
+    async with running(folders[1:]):
+        async with running(folders[:1]) as (node,):
+            await node.ledger.issue(1, "tick")
+            minted = await node.ledger.issue(5, "credit", id="mint")
+            await asyncio.sleep(2)
+        restore(folders[0], None)
+        async with Node(folders[0]) as node:
+            assert (await node.ledger.issue(5, "credit", id="mint")).id == minted.id
+    assert not merge(folders).captured
+
+
+@simulated
+async def test_a_restored_node_does_not_book_the_way_of_its_own_coin_as_a_payment(tmp_path):
+    folders = make_teams(tmp_path, "own", a=[0], b=range(1, 5))
+    async with running(folders[:4]) as others:
+        async with running(folders[4:]) as (node,):
+            coin = Output(others[0].ledger.key, "credit", 5, node.ledger.key, "a/")
+            await node.ledger.deposit(
+                await others[0].ledger.submit(Transfer([], [coin], team="a/"))
+            )
+            await node.ledger.pay(2, "credit", 1)
+        restore(folders[4], None)
+        async with running(folders[4:]) as (node,):
+            await asyncio.sleep(5)
+            rows = await node.ledger.history()
+            assert sorted((row.direction, row.amount) for row in rows) == [("in", 5), ("out", 2)]
