@@ -10,7 +10,7 @@ import pytest
 from tests.sw.node.ledger.books import count_credit, make_swarm, running
 from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
 from tests.sw.node.ledger.test_teams import make_teams
-from tests.sw.node.swarms import Air, now, simulated, split
+from tests.sw.node.swarms import now, simulated, split
 from tmesh import InvalidInput, Node
 from tmesh.consensus.wire import Signer
 from tmesh.payments import Cause, MayStillCommit, Output, Transfer
@@ -245,16 +245,13 @@ async def test_no_false_lack_of_funds_follows_a_payment_from_another_team(tmp_pa
 
 
 @simulated
-async def test_a_lagging_neighbour_that_answers_first_hides_no_block(tmp_path, monkeypatch):
+async def test_a_neighbour_that_claims_no_block_does_not_end_the_wait(tmp_path, monkeypatch):
     folders = make_swarm(tmp_path, ledger=2)
     async with running(folders[:3]) as nodes:
         await nodes[0].ledger.issue(50, "credit", to=3)
-        monkeypatch.setattr(nodes[1]._host.ledger.keeper.logs, "_describe", lambda _: (0, bytes(8)))
-        # The one neighbour with the block cannot deliver it before the third has answered.
-        monkeypatch.setattr(nodes[0]._host.ledger.keeper.store, "read_item", lambda *_: b"")
-        Air.links = lambda source, target: {source, target} != {2, 3}
+    async with running(folders[:2]) as (_, liar):
+        monkeypatch.setattr(liar._host.ledger.keeper.logs, "_describe", lambda _: (0, bytes(8)))
         async with Node(folders[3]) as node:
-            asyncio.get_running_loop().call_later(0.2, split)
             assert await count_credit([node]) == [50]
 
 
