@@ -21,8 +21,9 @@ class Surroundings(NamedTuple):
 class Freshness:
     """Compares the logs of `keeper` with the lengths that its neighbours claim.
 
-    A log's *target* is a length that over f neighbours claim, so that one of them is honest. The
-    host sets `is_late` a while after the start. From then on, fewer neighbours must suffice.
+    A log's *target* is a length that over f neighbours claim, so that one of them is honest. It
+    includes all that the node has fetched. The host sets `is_late` a while after the start. From
+    then on, fewer neighbours must suffice.
     """
 
     def __init__(self, keeper: Keeper, surroundings: Surroundings) -> None:
@@ -109,12 +110,13 @@ class Freshness:
         """Return a log's target, or None while too few neighbours have told their lengths."""
         keeper, neighbours = self._keeper, self._surroundings.list_neighbours()
         deciders, claims = keeper.roster.teams[log.target], keeper.logs.list_claims(log)
+        held = keeper.store.lengths.get(log, 0)
         is_voted = log.has_blocks and log.target in keeper.teams
         if is_voted and deciders.size > 1:
             members = (each for each, agent in neighbours.items() if deciders.members >> agent & 1)
             lengths = [claims[station] for station in members if station in claims]
             # Among 2f + 1 claims, f false low ones cannot hide a block that the node lacks.
-            is_disputed = max(lengths, default=0) > keeper.store.lengths.get(log, 0)
+            is_disputed = max(lengths, default=0) > held
             wanted = min((1 + is_disputed) * deciders.faults + 1, deciders.size - 1)
             if len(lengths) < wanted and not self.is_late:
                 return None
@@ -124,7 +126,9 @@ class Freshness:
         else:
             is_alone = self.is_late or len(keeper.roster.genesis.keys) == 1
             lengths = [0] if is_voted and is_alone else []
-        return sorted(lengths, reverse=True)[: deciders.faults + 1][-1] if lengths else None
+        if not lengths:
+            return None
+        return max(held, sorted(lengths, reverse=True)[: deciders.faults + 1][-1])
 
     def _list_watched(self) -> list[str]:
         keeper = self._keeper
