@@ -73,7 +73,8 @@ def read_pair(titles):
     [
         *("P(abort),P(commit)", "reject offer,accept offer", "wait,go", "no-go,land"),
         *("doubt,belief", "other,Belief in commit (%)", "probability of abort,rest", "nein,YES"),
-        *("abort (0-1),rest", "other,commit [0..1]"),
+        *("abort (0-1),rest", "other,commit [0..1]", '"% of no votes",% of yes votes'),
+        *("cancelled,rest", "other,approval", "other,committed", "rejections,rest"),
     ],
 )
 def test_clear_titles_swap_their_columns(titles):
@@ -87,6 +88,7 @@ def test_clear_titles_swap_their_columns(titles):
     [
         *("land,go around", "cancel order,keep order", "land,GoAround", "land,wait (go around)"),
         *("stay out,go in", "hold,go probe", "cancel 7,keep 7", "посадка,go вокруг"),
+        *("cancelorder,keeporder", "chair,committee"),
     ],
 )
 def test_a_word_within_one_title_gives_only_a_note(titles):
@@ -94,6 +96,12 @@ def test_a_word_within_one_title_gives_only_a_note(titles):
     np.testing.assert_allclose(table.probabilities[:, 0], 0.9)
     assert any("look swapped" in note for note in table.notes)
     assert any(note.endswith("the belief in a commit") for note in table.notes)
+
+
+def test_a_further_column_does_not_make_the_second_of_a_pair_the_commit():
+    text = "agent,land,go around,battery\n" + "".join(f"{n},0.9,0.1,0.5\n" for n in range(3))
+    table = parse_commit_beliefs(Path("beliefs.csv"), text, agents=3)
+    np.testing.assert_allclose(table.probabilities[:, 0], 0.9)
 
 
 @pytest.mark.parametrize(

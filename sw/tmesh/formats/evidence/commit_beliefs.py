@@ -29,9 +29,17 @@ _ABORT_WORD = re.compile(
 )
 _NEGATION = re.compile(r"no[nt]?|don'?t")
 
+#: A side's word alone has at most one of these endings, so "committee" is none.
+_SIDE_WORD = re.compile(
+    r"(?:p?commit|accept|approve?|allow|p?abort|reject|cancel)"
+    r"(?:s|[lt]?(?:ed|ing)|als?|ances?|(?:l?at)?ions?|ments?)?"
+    r"|pass(?:ed)?|go|yes|true|objections?|objected|deny|denied|fail(?:ed)?|rollback|veto|against"
+    rf"|false|{_NEGATION.pattern}"
+)
+
 #: The quantity's name or range may stand beside a side's word, as in "belief in commit".
 _QUANTITY = r"p|prob(?:s|a|abilit\w+)?|percent\w*|votes?|beliefs?|0 (?:to )?1(?:00)?"
-_FILLER = re.compile(rf"\b(?:in )?(?:{_QUANTITY})(?: in| of)?\b|in %|%")
+_FILLER = re.compile(rf"\b(?:in )?(?:{_QUANTITY})(?: in| of)?\b|(?:in )?%(?: of\b)?")
 
 #: A legend, such as "(0 = no)", names no side.
 _LEGEND = re.compile(r"\d\s*[=:]")
@@ -93,9 +101,7 @@ def _read_side(column: Column) -> int:
 def _is_side_word(column: Column) -> bool:
     """Tell whether a title names a side and nothing else, as "P(abort)" and "no go" do."""
     words = itertools.chain(*_split_title(column))
-    patterns = _COMMIT_WORD, _ABORT_WORD, _NEGATION
-    is_bare = all(any(pattern.fullmatch(word) for pattern in patterns) for word in words)
-    return is_bare and _read_side(column) != 0
+    return all(map(_SIDE_WORD.fullmatch, words)) and _read_side(column) != 0
 
 
 def _split_title(column: Column) -> list[list[str]]:
@@ -125,9 +131,9 @@ def _find_pair(table: Table) -> Sequence[Column]:
     try:
         agent = find_agent_column(trial, 2)
         pair = choose_outcome_columns(trial.drop_columns(filter(None, [agent])), 2)
-        for row in table.rows:
-            read_probabilities(trial, row, pair, _FILL_THE_PAIR)
     except InvalidInput:
+        return ()
+    if not _add_up_to_one(table, pair):
         return ()
     has_ids = any(column.key in AGENT_KEYS for column in pair)
     has_better_titles = not any(map(_read_side, pair)) and any(map(_has_known_title, table.columns))
@@ -147,12 +153,26 @@ def _choose_columns(table: Table) -> Sequence[Column]:
     ]
     # A titled column without numbers gets an error, so that no other column stands in for it.
     titled = list(filter(_has_known_title, table.columns))
-    columns = [column for column in columns if _read_side(column)] or titled or columns
+    sided = [column for column in columns if _read_side(column)]
+    if len(sided) == 1 and not _is_side_word(sided[0]):  # it may be the second of a pair
+        pairs = (pair for pair in itertools.pairwise(columns) if pair[1] == sided[0])
+        if pair := next((pair for pair in pairs if _add_up_to_one(table, pair)), None):
+            return pair
+    columns = sided or titled or columns
     sides = sorted(map(_read_side, columns))
     if len(columns) != 1 and sides not in ([-1, 1], [0, 0]):
         cause = f"it is unclear which of {list_titles(columns or table.columns)} has the beliefs"
         raise table.blame_header(cause, _NAME_THE_COLUMNS)
     return columns
+
+
+def _add_up_to_one(table: Table, pair: Sequence[Column]) -> bool:
+    try:
+        for row in table.rows:
+            read_probabilities(dataclasses.replace(table, notes=[]), row, pair, _FILL_THE_PAIR)
+    except InvalidInput:
+        return False
+    return True
 
 
 def _numbers_the_rows(table: Table, column: Column) -> bool:
