@@ -16,7 +16,7 @@ from tmesh.core.tensor.joint.states import MAX_QUBITS, count_qubits
 from tmesh.core.tensor.operands import STATE_DRIFT
 from tmesh.core.tensor.pairs import count_steps, mark_weak
 from tmesh.support import checks
-from tmesh.support.errors import ToleranceExceeded
+from tmesh.support.errors import InvalidInput, ToleranceExceeded
 
 #: These calls take other matrices too, so their results need not be states.
 _GENERAL_CALLS = "kron", "conjugate", "partial_trace"
@@ -42,7 +42,12 @@ class ToleranceCheck:
         saturations = self._device.saturations
         result = method(*arguments, **named)
         has_overflowed = self._device.saturations > saturations
-        exact = getattr(self._reference, call)(*arguments, **named)
+        try:
+            exact = getattr(self._reference, call)(*arguments, **named)
+        except InvalidInput as error:  # the device took the operands, so only a weight differs
+            raise ToleranceExceeded(
+                f"{call}: float64 refuses what the core took: {error}"
+            ) from None
         distances = _measure_distances(call, result, exact)
         distance, measure = max((batch.max(initial=0), name) for name, batch in distances)
         if distance <= self._tolerance:

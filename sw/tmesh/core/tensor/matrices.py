@@ -20,7 +20,8 @@ from tmesh.core.tensor.pairs import (
     WEAK,
     are_all_weak,
     count_steps,
-    describe_drift,
+    describe_long_run,
+    describe_weak_run,
     mark_strays,
     refuse_pair,
     run_pairs,
@@ -95,7 +96,8 @@ class FixedMatrices:
                     "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
                     "may be wrong: ask for fewer repeats in each call"
                 )
-            warn_once(self._warnings, describe_drift(is_weak, steps, self._q))
+            warn_once(self._warnings, describe_weak_run(is_weak))
+            warn_once(self._warnings, describe_long_run("evolve_pairs", steps, self._q))
         return rounding.convert_triangles(qubits)
 
     def purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:

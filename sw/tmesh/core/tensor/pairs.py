@@ -169,9 +169,9 @@ def count_steps(groups: IntArray, repeats: int) -> int:
     return int(np.bincount(groups.ravel()).max(initial=0)) * repeats
 
 
-def describe_drift(is_weak: bool, steps: int, q: Q) -> str | None:
-    """Return a warning if `evolve_pairs` leaves the range in which rounding errors stay small."""
-    return f"evolve_pairs: {_SWALLOWED}" if is_weak else describe_long_run("evolve_pairs", steps, q)
+def describe_weak_run(is_weak: bool) -> str | None:
+    """Return a warning if `evolve_pairs` has weak operators."""
+    return f"evolve_pairs: {_SWALLOWED}" if is_weak else None
 
 
 def describe_long_run(call: str, steps: int, q: Q) -> str | None:
@@ -199,7 +199,14 @@ def describe_weak_step(call: str, u: ComplexArray, q: Q) -> str | None:
 def _is_weak_gate(entries: bytes, share: float) -> bool:
     """Tell whether a matrix is weak, and nearly keeps a state's norm. Loops repeat gates."""
     u = np.frombuffer(entries, np.complex128)
-    return _is_weak_operator(entries, share) and bool(np.linalg.norm(u) / 2 > 0.9)
+    if not (_is_weak_operator(entries, share) and np.linalg.norm(u) / 2 > 0.9):
+        return False
+    # The core's own `kron` rounds a product, which leaves it an interaction of about an LSB.
+    words = u.view(np.float64) * WEAK / share
+    is_rounded = (words == words.round()).all() and measure_interactions(u) < 2 * (
+        share / WEAK
+    ) ** 2
+    return not is_rounded or bool(abs(u[::5].sum()) ** 2 > 4 * (1 - share) * _add_squares(u))
 
 
 @functools.lru_cache
@@ -211,11 +218,11 @@ def are_all_weak(u: ComplexArray, share: float) -> bool:
     """Tell whether all operators are weak, apart from any rotations beside a weak interaction."""
     if u.size == 16:
         return _is_weak_operator(u.tobytes(), share)
-    if not u.size or _measure_interactions(u.flat[:16]) >= share:
+    if not u.size or measure_interactions(u.flat[:16]) >= share:
         return False
     if mark_weak(u, share).all():
         return True
-    return bool(NOISE < _measure_interactions(u.reshape(-1, 16)).max() < share)
+    return bool(NOISE < measure_interactions(u.reshape(-1, 16)).max() < share)
 
 
 def mark_weak(u: ComplexArray, share: float) -> BoolArray:
@@ -233,11 +240,11 @@ def _mark_rows(rows: ComplexArray, share: float) -> BoolArray:
     is_weak = np.asarray((rest > NOISE * square) & (rest < share * square))
     if is_weak.all():
         return is_weak
-    interactions = _measure_interactions(rows)
+    interactions = measure_interactions(rows)
     return is_weak | (interactions > NOISE) & (interactions < share)
 
 
-def _measure_interactions(rows: ComplexArray) -> FloatArray:
+def measure_interactions(rows: ComplexArray) -> FloatArray:
     """Return half the linear entropy of the Schmidt coefficients of flat operators (..., 16).
 
     Rotations of single qubits do not change it. Near a product a ⊗ b, it is the share of the

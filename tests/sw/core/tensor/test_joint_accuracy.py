@@ -304,8 +304,42 @@ def test_the_manual_is_right_that_collisions_lose_a_weak_damping(device):
 
 
 def test_the_steps_of_a_state_add_up_over_its_hyperedges(device, caplog):
-    gates = [(swap_in_field(0.1, 1), pair) for pair in [(0, 1), (1, 2)]]
+    gates = [(swap_in_field(0.1, 1), (0, 2))]
     device.evolve_hyperedges(gates, FAINT_SPINS * 3, [(0, 1, 2), (3, 4, 5)], 2049)
     assert not caplog.records
     device.evolve_hyperedges(gates, FAINT_SPINS * 3, [(0, 1, 2), (2, 3, 4)], 2049)
     assert "over 4096 steps" in caplog.text
+
+
+HADAMARDS = np.kron(*2 * [np.array([[1, 1], [1, -1]]) / np.sqrt(2)])
+
+
+def test_a_real_rotation_hides_no_weak_interaction_of_a_circuit(caplog):
+    for angle in 0, 0.1, 2e-5:
+        assert not caplog.records
+        gates = [(HADAMARDS @ expm(1j * angle * SWAP), (0, 1))]
+        tmesh.open_core().apply_gates(gates, np.kron(*FAINT_SPINS))
+    assert "swallows" in caplog.text
+
+
+def test_the_gates_of_a_hyperedge_count_as_steps(caplog):
+    gates = [(expm(0.3j * SWAP), (0, 1))] * 100
+    for repeats in 40, 41:
+        assert not caplog.records
+        tmesh.open_core().evolve_hyperedges(gates, FAINT_SPINS, [(0, 1)], repeats)
+    assert "over 4096 steps" in caplog.text
+
+
+@pytest.mark.parametrize("call", ["evolve_pairs", "evolve_hyperedges"])
+def test_a_weak_run_also_gets_the_warning_of_its_length(caplog, call):
+    core = tmesh.open_core()
+    for repeats in 1, 5000:
+        getattr(core, call)(*REPEATING_CALLS[call](swap_in_field(0.008, 0), repeats))
+    assert "over 4096 steps" in caplog.text
+
+
+def test_a_product_that_the_core_has_rounded_is_no_weak_interaction(caplog):
+    core = tmesh.open_core()
+    for first, second in unitary_group.rvs(2, 100, random_state=3).reshape(50, 2, 2, 2):
+        core.conjugate(core.kron(first, second), np.kron(*FAINT_SPINS))
+    assert not caplog.records

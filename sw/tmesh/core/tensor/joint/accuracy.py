@@ -16,7 +16,14 @@ from tmesh.core.tensor.golden.reference import dagger, trace
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, count_qubits, round_states
 from tmesh.core.tensor.operands import STATE_DRIFT
-from tmesh.core.tensor.pairs import MAX_WEAK_STEPS, MEASURE, WEAK, are_all_weak, describe_long_run
+from tmesh.core.tensor.pairs import (
+    MAX_WEAK_STEPS,
+    MEASURE,
+    NOISE,
+    WEAK,
+    are_all_weak,
+    measure_interactions,
+)
 
 #: A result gets a warning beyond this trace distance from the exact one.
 MAX_DISTANCE = 0.01
@@ -32,7 +39,7 @@ MAX_MISSED_SHARE = 0.05
 #: A smaller change of a state is the noise of float64.
 _NO_CHANGE = 1e-9
 
-_ADVICE = "take fewer and stronger gates, or use the device reference"
+_ADVICE = "take fewer and stronger gates, or compute in float64"
 
 SWALLOWED = (
     "apply_gates: the gates are so weak that rounding distorts or swallows their effect, "
@@ -62,27 +69,36 @@ def describe_circuit_error(
             error = f"a result errs by the trace distance {distance:.2g}"
             return f"apply_gates: rounding {cause}, and {error}: {_ADVICE}"
         # In a long circuit with few weak gates, the error is mostly that of the strong ones.
-        if (is_short or has_many_weak) and _misses_change(
-            exact - x, y - convert_states(round_states(x))
-        ):
-            return SWALLOWED
+        if is_short or has_many_weak:
+            wanted = exact - x
+            change = float(np.linalg.norm(wanted))
+            if is_all_weak:
+                change = min(change, _bound_interactions(operators, x))
+            missed = np.linalg.norm(y - convert_states(round_states(x)) - wanted)
+            if change > _NO_CHANGE and missed > MAX_MISSED_SHARE * change:
+                return SWALLOWED
     drift = abs(trace(y) - trace(x)).max()
     if drift > STATE_DRIFT and np.allclose(dagger(operators) @ operators, np.eye(4), atol=1e-6):
         return f"apply_gates: a trace drifts by {drift:.2g} under unitary gates: {_ADVICE}"
     return None
 
 
-def describe_hyperedge_drift(
+def describe_weak_hyperedges(
     gates: GateOperand, weak_gates: int, qubits: int, steps: int
 ) -> str | None:
-    """Return a warning by the rule of `pairs.describe_drift`. Float64 would be too slow here."""
+    """Return a warning by the rule of `evolve_pairs`. Float64 would be too slow here."""
     has_many_weak = weak_gates * steps > MAX_WEAK_STEPS / FORMAT.lsb
     if has_many_weak or _lacks_strong_gates(gates, weak_gates, qubits):
         return (
             "evolve_hyperedges: gates are so weak that rounding may swallow their effect: "
             f"take fewer and stronger gates, or {MEASURE}"
         )
-    return describe_long_run("evolve_hyperedges", steps, FORMAT)
+    return None
+
+
+def count_member_gates(gates: GateOperand) -> int:
+    """Return the most gates that act on one member of a hyperedge."""
+    return int(np.bincount(np.array(gates.pairs, int).ravel()).max(initial=0))
 
 
 def _lacks_strong_gates(gates: GateOperand, weak_gates: int, qubits: int) -> bool:
@@ -111,7 +127,12 @@ def _measure_large_distance(errors: ComplexArray) -> float:
     return float(abs(spectra).sum(axis=-1).max(initial=0) / 2)
 
 
-def _misses_change(wanted: ComplexArray, made: ComplexArray) -> bool:
-    """Tell whether the change `made` to the states misses the `wanted` one by too great a share."""
-    size = np.linalg.norm(wanted)
-    return bool(size > _NO_CHANGE and np.linalg.norm(made - wanted) > MAX_MISSED_SHARE * size)
+def _bound_interactions(operators: ComplexArray, x: ComplexArray) -> float:
+    """Bound the change that the gates' interactions make, without that of their rotations."""
+    interactions = measure_interactions(operators.reshape(-1, 16))
+    if not (interactions > NOISE).any():
+        return np.inf
+    size = x.shape[-1]
+    traceless = x - trace(x)[..., None, None] * np.eye(size) / size  # no gate moves the rest
+    # A 4×4 matrix's operator norm is at most twice its root mean square singular value.
+    return float(4 * np.sqrt(interactions.clip(0)).sum() * np.linalg.norm(traceless))

@@ -11,7 +11,7 @@ from tmesh.core.tensor.joint import accuracy
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand
-from tmesh.core.tensor.pairs import count_steps, mark_strays
+from tmesh.core.tensor.pairs import MEASURE, count_steps, describe_long_run, mark_strays
 from tmesh.core.tensor.results import warn_once
 from tmesh.core.tensor.rounding import Rounding
 
@@ -63,8 +63,10 @@ class FixedJoints:
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
             steps = count_steps(hyperedges, repeats)
-            message = accuracy.describe_hyperedge_drift(gates, weak_gates, size, steps)
-            warn_once(self._warnings, message)
+            weakness = accuracy.describe_weak_hyperedges(gates, weak_gates, size, steps)
+            warn_once(self._warnings, weakness)
+            steps *= accuracy.count_member_gates(gates)
+            warn_once(self._warnings, describe_long_run("evolve_hyperedges", steps, FORMAT))
         return rounding.convert_triangles(qubits)
 
     def _choose_rounding(self) -> Rounding:
@@ -78,9 +80,9 @@ class FixedJoints:
     def _report_overflow(self, call: str) -> None:
         self._device.saturations += 1
         log.warning(
-            "%s: rounding drove a state out of its range, so results may be wrong: "
-            "compare with the device reference",
+            "%s: rounding drove a state out of its range, so results may be wrong: %s",
             call,
+            MEASURE,
         )
 
 
