@@ -1,5 +1,6 @@
 """Converting a node's results to and from the JSON of the control socket."""
 
+import contextlib
 import dataclasses
 from collections.abc import Mapping
 from typing import Any
@@ -14,7 +15,9 @@ from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_value, to_plain
 from tmesh.fusion.rays import parse_rotation
 from tmesh.fusion.transactions.causes import Undecided, name_possible_causes
+from tmesh.fusion.transactions.kind import Transaction
 from tmesh.fusion.value import get_ruling, is_undecided, respell_name
+from tmesh.support.errors import InvalidInput
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
@@ -61,7 +64,7 @@ def parse_certificate(fields: Mapping[str, Any], evidence: Evidence | None = Non
         own_value = parse_rotation(own_value) if len(own_value) == 4 else np.array(own_value)
     return dataclasses.replace(
         certificate,
-        verdict=respell_name(certificate.verdict, evidence),
+        verdict=respell_name(certificate.verdict, evidence, _read_stated(fields)),
         late=late,
         stood=stood,
         warnings=warnings,
@@ -74,5 +77,14 @@ def parse_certificate(fields: Mapping[str, Any], evidence: Evidence | None = Non
 
 def parse_provisional(fields: Mapping[str, Any]) -> Provisional:
     """Rebuild a provisional value from its JSON object in a reply of the control socket."""
-    verdict = Value.decode(bytes.fromhex(fields["verdict"]))
+    verdict = respell_name(Value.decode(bytes.fromhex(fields["verdict"])), _read_stated(fields))
     return Provisional(Slot(fields["resource"], fields["number"]), verdict, fields["witnesses"])
+
+
+def _read_stated(fields: Mapping[str, Any]) -> Transaction | None:
+    """Return a transaction with the name as a reply spells it, which is as the caller did."""
+    if fields.get("kind") != "transaction" or not fields.get("value"):
+        return None
+    with contextlib.suppress(InvalidInput):  # a stranger's name may be too long in NFC
+        return Transaction(fields["value"]["name"], 0)
+    return None

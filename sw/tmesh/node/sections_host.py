@@ -41,7 +41,8 @@ from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable
 from tmesh.fusion.reports import count_kinds, name_kind
 from tmesh.fusion.section import find_cause, measure_spread
 from tmesh.fusion.transactions.causes import Undecided
-from tmesh.fusion.value import respell_name
+from tmesh.fusion.transactions.kind import Transaction
+from tmesh.fusion.value import get_ruling, respell_name
 from tmesh.node.absences import Absences
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
@@ -118,6 +119,8 @@ class SectionsHost(MeshHost):
         self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Provisional] = {}
         self._parts: dict[Slot, _Part] = {}
+        #: The transactions that callers have stated, for the spelling of their names.
+        self._stated: dict[Slot, Transaction] = {}
         #: The lowest number that may be unspent, by a resource's slot 0.
         self._unspent: dict[Slot, int] = {}
         self._opened_duties: set[Slot] = set()
@@ -153,6 +156,7 @@ class SectionsHost(MeshHost):
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
         self._encode_evidence(evidence)
+        self._note_spelling(slot, evidence)
         if self.archive.is_final(slot):
             return False
         instance = self.agent.instances.get(slot.id)
@@ -163,6 +167,7 @@ class SectionsHost(MeshHost):
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         labels, report = list_labels(evidence), self._encode_evidence(evidence)
+        self._note_spelling(slot, evidence)
         has_opened = False
         with self._news.subscribe(slot) as news:
             while (certificate := self._find_final(slot, labels)) is None:
@@ -220,7 +225,7 @@ class SectionsHost(MeshHost):
                         f"{slot.name!r}: it is not open at this node; call decide first"
                     )
                 if isinstance(event := await news.get(), Provisional):
-                    return event
+                    return dataclasses.replace(event, verdict=self._respell(slot, event.verdict))
         return certificate
 
     async def amend(self, proposal: Swarm) -> Certificate:
@@ -532,7 +537,21 @@ class SectionsHost(MeshHost):
         part = self._parts.get(certificate.slot, _Part())
         if part.spread or part.cause:
             certificate = dataclasses.replace(certificate, spread=part.spread, cause=part.cause)
+        if (
+            verdict := self._respell(certificate.slot, certificate.verdict)
+        ) is not certificate.verdict:
+            certificate = dataclasses.replace(certificate, verdict=verdict)
         return self._own_frame.localise(certificate)
+
+    def _note_spelling(self, slot: Slot, evidence: Evidence | None) -> None:
+        if isinstance(evidence, Transaction):
+            _remember(self._stated, slot, evidence)
+
+    def _respell(self, slot: Slot, value: Value) -> Value:
+        """Give a transaction's name the Unicode form in which this node's caller has stated it."""
+        if get_ruling(value) is None:
+            return value
+        return respell_name(value, self._stated.get(slot), self.beliefs.find(slot))
 
 
 def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:

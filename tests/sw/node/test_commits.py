@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import enum
 import itertools
 import json
 
@@ -86,6 +87,25 @@ async def test_a_caller_recognises_its_own_name(tmp_path, spelling):
     assert signed.value.name in {own.name}
     assert {other.value.name.encode() for other in others} == {NAME.encode()}
     assert lost.value.name != own.name
+
+
+@pytest.mark.parametrize("call", ["believe", "answer"])
+@simulated
+async def test_a_caller_that_does_not_decide_recognises_its_name_too(tmp_path, call):
+    async with running(make_swarm(tmp_path)) as (node, *others):
+        getattr(node, call)("coin", Transaction(DECOMPOSED_NAME, 0.9))
+        watched = asyncio.ensure_future(anext(node.watch()))
+        await decide_all(others, "coin", PAY)
+        final = await node.final("coin")
+        for result in await watched, final, parse_certificate(describe_result(final)):
+            assert result.value.name.encode() == DECOMPOSED_NAME.encode()
+
+
+@pytest.mark.parametrize("spelling", [NAME, DECOMPOSED_NAME])
+def test_a_member_of_an_enum_names_a_transaction_by_its_text(spelling):
+    name = enum.Enum("Names", {"PAY": spelling}, type=str).PAY
+    fused = fuse([Transaction(name, 0.9)] * 4)
+    assert (fused.commits(name), fused.commits(NAME)) == (True, True)
 
 
 @simulated

@@ -39,7 +39,12 @@ class _Spelling(str):
 
 
 def _compose(name: str) -> str:
-    return unicodedata.normalize("NFC", str(name))
+    return unicodedata.normalize("NFC", _to_plain(name))
+
+
+def _to_plain(name: str) -> str:
+    """Return the text of any subclass of `str`. For a member of an enum, `str` gives its label."""
+    return str.__str__(name) if isinstance(name, str) else str(name)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -69,7 +74,7 @@ class Transaction:
         except InvalidInput as error:
             raise InvalidInput(f"name: {error}") from None
         is_composed = unicodedata.is_normalized("NFC", self.name)
-        object.__setattr__(self, "name", signed if is_composed else _Spelling(self.name))
+        object.__setattr__(self, "name", signed if is_composed else _Spelling(_to_plain(self.name)))
         object.__setattr__(self, "belief", checks.real("belief", self.belief))
         if not 0 <= self.belief <= 1:
             raise InvalidInput(f"belief must be from 0 to 1, not {self.belief}")
