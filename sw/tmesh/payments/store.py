@@ -1,6 +1,6 @@
 """The storage that a host provides for its ledgers. Writes become durable together, at `commit`."""
 
-from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Generator, Iterable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from tmesh.payments.account import HistoryRow, Holding
@@ -124,7 +124,7 @@ class LedgerStore(LogStore, Protocol):
 
     def list_own_coins(
         self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
-    ) -> Iterator[Coin]:
+    ) -> Generator[Coin, None, None]:
         """Yield the member's own coins of one asset, the largest first, except `skipped` ids."""
 
     def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:

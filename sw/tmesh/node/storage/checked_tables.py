@@ -75,6 +75,9 @@ class CheckedTables:
 
     def close(self) -> None:
         """Close the file, and drop the writes since the last `commit`."""
+        # SQLite puts off the closing while any cursor is open, and would keep the write lock.
+        with contextlib.suppress(sqlite3.Error):
+            self._file.rollback()
         self._file.close()
 
     def _find_row(self, table: Table, condition: str, *values: object) -> Row | None:

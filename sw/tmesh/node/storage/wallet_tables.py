@@ -1,7 +1,7 @@
 """The part of a node's file `*.ledger` that concerns its owner: coins, calls and the history."""
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Generator, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 from zlib import crc32
@@ -60,7 +60,7 @@ class WalletTables(CheckedTables):
 
     def list_own_coins(
         self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
-    ) -> Iterator[Coin]:
+    ) -> Generator[Coin, None, None]:
         """Yield the owner's coins of one asset, the largest first, without the `skipped` ids."""
         query = (
             "SELECT id FROM wallet WHERE owner = ? AND issuer = ? AND asset = ? "

@@ -11,7 +11,7 @@ from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
 from tests.sw.node.swarms import simulated, split
 from tmesh.node.home import Home
 from tmesh.node.ledger import payer
-from tmesh.payments import Cause, MayStillCommit, Output, Transfer, queue
+from tmesh.payments import Cause, MayStillCommit, Output, Refused, Transfer, queue
 
 DECOMPOSED = "Gebu\N{COMBINING DIAERESIS}hr"
 
@@ -212,3 +212,18 @@ async def test_an_enumeration_serves_as_an_asset_and_as_an_id(tmp_path):
             await node.ledger.issue(5, words.CREDIT, id="mint")
             await node.ledger.pay(2, words.CREDIT, BOB.public, id=words.RENT)
             assert await count_credit([node]) == [3]
+
+
+@simulated
+async def test_a_node_restarts_while_its_caller_holds_a_refusal(tmp_path):
+    folders = make_swarm(tmp_path, 1)
+    async with running(folders) as (node,):
+        for _ in range(2):  # the plan stops at the first coin, so its cursor stays open
+            await node.ledger.issue(10, "credit")
+        with pytest.raises(Refused, match="unknown-team") as held:
+            await node.ledger.pay(1, "credit", 0, team="nowhere/")
+        node._host.ledger.file.count_start()  # any write that the stop leaves uncommitted
+        node._host.stop(None)
+    async with running(folders) as (node,):
+        await node.ledger.pay(1, "credit", 0, timeout=5)
+    assert held.value.cause == Cause.UNKNOWN_TEAM
