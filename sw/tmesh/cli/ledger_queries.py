@@ -1,5 +1,6 @@
 """The commands of `tmesh ledger` that ask a running node, and never pay."""
 
+import re
 import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -17,6 +18,7 @@ from tmesh.cli.ledger_options import (
 )
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, check_outputs, print_warning
+from tmesh.support.errors import InvalidInput
 from tmesh.support.text import escape_controls, format_json
 
 Owner = Annotated[
@@ -26,6 +28,7 @@ Owner = Annotated[
         "Only its coins in the node's teams count."
     ),
 ]
+AsJsonList = Annotated[bool, typer.Option("--json", help="Print all rows as one JSON list.")]
 Heights = Annotated[
     bool,
     typer.Option(
@@ -36,11 +39,13 @@ Heights = Annotated[
 #: The rows that `history` asks for at a time.
 _PAGE_ROWS = 500
 
+_TRANSFER_ID = re.compile(r"([0-9a-fA-F]{2}){8,32}")
+
 
 def balance(
     folder: Folder,
     owner: Owner = None,
-    as_json: AsJson = False,
+    as_json: AsJsonList = False,
     asset: Annotated[str | None, typer.Option(help="Print only the assets of this name.")] = None,
     issuer: Annotated[str | None, typer.Option(help="Print only this issuer's assets.")] = None,
     heights: Heights = False,
@@ -53,7 +58,7 @@ def balance(
 
 
 def coins(
-    folder: Folder, owner: Owner = None, as_json: AsJson = False, heights: Heights = False
+    folder: Folder, owner: Owner = None, as_json: AsJsonList = False, heights: Heights = False
 ) -> None:
     """Print each of the node's unspent outputs, with its id."""
     from tmesh.node.ledger.requests import LedgerRequests
@@ -129,7 +134,8 @@ def lookup(
     with expect_commit(call_id, as_json):
         commit = LedgerRequests(folder).look_up(call_id)
     if commit is None:
-        raise _report_unknown(f"no transfer of the id {call_id} has committed, or can", as_json)
+        reason = f"no call of this node with the id {call_id} has paid, and none is in doubt"
+        raise _report_unknown(f"{reason}; for a transfer's id, use `tmesh ledger receipt`", as_json)
     report_commit(commit, folder, receipt, as_json)
 
 
@@ -148,6 +154,9 @@ def receipt(
     from tmesh.node.ledger.requests import LedgerRequests
 
     check_outputs(receipt)
+    if not _TRANSFER_ID.fullmatch(transfer):
+        advice = "for the --id of a call, use `tmesh ledger lookup`"
+        raise InvalidInput(f"transfer: its id has 16 to 64 hexadecimal digits; {advice}")
     commit = LedgerRequests(folder).ask("ledger", {"receipt": {"id": transfer}})
     if commit["receipt"] is None:
         raise _report_unknown(f"the node knows no commit of {transfer}", as_json)

@@ -133,13 +133,16 @@ class Ledger:
         """Return the receipt of the call of `pay` or `issue` with this `id`. It never pays.
 
         None means that no transfer of this id has committed, or ever can. Raises `MayStillCommit`
-        if that is still open.
+        if that is still open, or if the node may lack blocks.
         """
         look_up = partial(self._payer.look_up, check_id(id))
         with contextlib.suppress(MayStillCommit):
-            return await run_query(self._service, look_up)
-        await catch_up(self._service, spares_judge=True)
-        return await run_query(self._service, look_up)
+            if receipt := await run_query(self._service, look_up):
+                return receipt
+        doubts = await catch_up(self._service, spares_judge=True)
+        if (receipt := await run_query(self._service, look_up)) is None and doubts:
+            raise MayStillCommit(f"the node knows no commit, but {doubts[0]}", id)
+        return receipt
 
     async def balance(
         self,

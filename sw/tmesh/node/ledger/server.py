@@ -79,6 +79,8 @@ async def _watch(
         raise InvalidInput("ready: it must be true or false")
     async with contextlib.aclosing(ledger.watch(after)) as events:
         if ready:
+            if after is not None:
+                await ledger.history(after, limit=1)  # that checks the cursor
             yield {"ready": True}
         async for event in events:
             if isinstance(event, HistoryRow):

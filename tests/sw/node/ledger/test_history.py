@@ -179,6 +179,8 @@ async def test_an_answer_says_how_fresh_it_is_beyond_a_split(tmp_path, caplog):
         assert "may be stale" in caplog.text
         with pytest.raises(MayStillCommit, match=r"too few coins.*stale.*the id rent"):
             await ledger.pay(50, "credit", 0, id="rent")
+        with pytest.raises(MayStillCommit, match=r"knows no commit.*stale"):
+            await ledger.lookup("rent")
         split()
         await asyncio.sleep(3)
         await ledger.pay(50, "credit", 0, id="rent")

@@ -39,11 +39,13 @@ def test_the_shell_lists_and_finds_past_payments(shell):
         assert "does not fit" in shell(f"ledger history {payer} --after {cursor}", status=2).err
 
         assert shell(f"ledger lookup {payer} 2").out == paid.out
-        assert "no transfer" in shell(f"ledger lookup {payer} 3", status=1).err
+        assert "no call" in shell(f"ledger lookup {payer} 3", status=1).err
         assert shell(f"ledger receipt {payee} {short_id} --receipt r").out == paid.out
         shell(f"verify r --swarm {payee / SWARM} --to 1 --amount 2 --asset credit --issuer 0")
         shell(f"ledger deposit {payee} r")
         shell(f"ledger receipt {payee} {'0' * 16}", status=1)
+        assert "ledger lookup" in shell(f"ledger receipt {payee} rent", status=2).err
+        assert "error" in ask(payer, {"ledger": {"watch": {"after": cursor, "ready": True}}})
 
         coins = json.loads(shell(f"ledger coins {payee} --json").out)
         assert sorted(coin["amount"] for coin in coins) == [2, 30]
