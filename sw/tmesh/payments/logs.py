@@ -128,7 +128,7 @@ class LogSync:
         return self._encode_heads(logs) if logs else None
 
     def list_heard(self) -> list[LogId]:
-        """List the wanted logs of which a neighbour has told."""
+        """List the logs of which a neighbour has told while the member wanted them."""
         return list(self._copies)
 
     def list_claims(self, log: LogId) -> dict[int, int]:
@@ -205,6 +205,8 @@ class LogSync:
     def _hear_items(self, source: int, fields: list[Any]) -> Iterator[Send | None]:
         log = self._read_log(*fields[:2])
         if not self._wants(log):
+            if log in self._copies:  # a subscription has ended since the request
+                return
             raise InvalidInput("answer: this member keeps no such log")
         copy = self._note_head(source, log, *fields[2:4])
         first = number("first", fields[4])
