@@ -21,6 +21,7 @@ REMOVED = set(Path(__file__).with_name("removed_names.txt").read_text(encoding="
 def names():
     pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
     pytest.importorskip("amaranth_boards", reason="`make fpga` installs the boards")
+    pytest.importorskip("klayout", reason="`make .venv/.layout` installs KLayout")
     try:
         return list_names()
     except (OSError, subprocess.CalledProcessError):

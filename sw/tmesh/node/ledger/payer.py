@@ -108,9 +108,10 @@ class Payer:
         receipt = await self._settle_stored(call)
         while receipt is None:
             planned = await self._planner.plan(call)
-            receipt = (
-                planned if isinstance(planned, Receipt) else await self._try_transfer(call, planned)
-            )
+            if isinstance(planned, Receipt):
+                receipt = planned
+            else:
+                receipt = await self._try_transfer(call, planned)
             call.order = call.order._replace(failures=call.order.failures + 1)
         self._pin_bare_name(call, receipt.transfer)
         return receipt

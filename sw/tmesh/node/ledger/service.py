@@ -40,7 +40,6 @@ from tmesh.support.errors import FileError, LinkError
 
 log = logging.getLogger("tmesh.node")
 
-
 #: The turns of the event loop before each step. The agent's last votes leave meanwhile, and the
 #: callers that a block has woken can submit in time for the next one.
 _YIELDED_TURNS = 4
@@ -203,7 +202,8 @@ class LedgerService:
             }
             for team, replica in keeper.replicas.items()
         }
-        followed = (team for team in keeper.roster.prefixes if team not in keeper.replicas)
+        own_teams = keeper.roster.list_teams(keeper.key, ever=True)
+        followed = (team for team in keeper.roster.prefixes if team not in own_teams)
         slots = {team: self.file.open_team(team).count_certified() for team in followed}
         return {
             "swarm": keeper.roster.swarm_id.hex(),

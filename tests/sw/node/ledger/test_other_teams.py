@@ -90,6 +90,7 @@ async def test_a_new_member_spends_the_coins_that_it_got_before_joining(tmp_path
     async with running([*old, robot]) as nodes:
         await nodes[2].ledger.pay(45, "credit", 1)
         assert await count_credit(nodes) == [0, 45, 5]
+        assert "a/" in nodes[2].status()["ledger"]["followed"]
 
 
 @VERSIONS
