@@ -16,7 +16,7 @@ from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import normalise_label
 from tmesh.node.home import Home
 from tmesh.node.ledger.keys import KeyName, find_key, find_payee
-from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger
 from tmesh.node.ledger.payer import Payer
 from tmesh.node.ledger.reader import LedgerReader
@@ -150,7 +150,7 @@ class Ledger:
         *,
         asset: str | None = None,
         issuer: KeyName | None = None,
-    ) -> Listing[Holding]:
+    ) -> LedgerRows[Holding]:
         """Return the total of each asset in each team, of the node or an `owner`; see `coins`.
 
         `asset` and `issuer` select some rows. Anybody can send a node ever more assets.
@@ -159,7 +159,7 @@ class Ledger:
         issuer_key = None if issuer is None else find_key("issuer", issuer, self._members)
         return await self._reader.list_holdings(self._find_owner(owner), spelling, issuer_key)
 
-    async def coins(self, owner: KeyName | None = None) -> Listing[Coin]:
+    async def coins(self, owner: KeyName | None = None) -> LedgerRows[Coin]:
         """List the unspent outputs of the node or of another `owner`, as this node knows them.
 
         The owner ``b""`` lists those without an owner. For all but the node's own key, the list

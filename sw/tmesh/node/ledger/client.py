@@ -8,7 +8,7 @@ from typing import Any, overload
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger import plain
 from tmesh.node.ledger.keys import KeyName
-from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger, sweep_coins
 from tmesh.node.ledger.requests import Connector, LedgerRequests, Order
 from tmesh.payments.account import Cursor, HistoryRow, Holding
@@ -87,19 +87,19 @@ class LedgerClient:
         *,
         asset: str | None = None,
         issuer: KeyName | None = None,
-    ) -> Listing[Holding]:
+    ) -> LedgerRows[Holding]:
         """Return the total of each asset in each team, for the node or for another `owner`."""
         _check_texts(asset="" if asset is None else asset)
         reply = self._requests.list_owned("balance", owner, asset, issuer)
         rows = (
             Holding(**row | {"issuer": bytes.fromhex(row["issuer"])}) for row in reply["balance"]
         )
-        return Listing(rows, *_read_freshness(reply))
+        return LedgerRows(rows, *_read_freshness(reply))
 
-    def coins(self, owner: KeyName | None = None) -> Listing[Coin]:
+    def coins(self, owner: KeyName | None = None) -> LedgerRows[Coin]:
         """List the unspent outputs of the node or of another `owner`; ``b""`` is nobody."""
         reply = self._requests.list_owned("coins", owner)
-        return Listing(map(plain.parse_coin, reply["coins"]), *_read_freshness(reply))
+        return LedgerRows(map(plain.parse_coin, reply["coins"]), *_read_freshness(reply))
 
     def history(self, after: str | None = None, *, limit: int = PAGE_ROWS) -> HistoryPage:
         """List up to `limit` of the node's payments after a cursor, the oldest first."""

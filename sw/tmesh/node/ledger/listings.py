@@ -12,7 +12,7 @@ PAGE_ROWS = 100
 MAX_PAGE_ROWS = 1000
 
 
-class Listing(list[RowT], Generic[RowT]):
+class LedgerRows(list[RowT], Generic[RowT]):
     """A list of holdings, coins or payments.
 
     Attributes
@@ -34,7 +34,7 @@ class Listing(list[RowT], Generic[RowT]):
         self.warnings = list(warnings)
 
 
-class HistoryPage(Listing[HistoryRow]):
-    """A `Listing` of a history's rows. Its attribute `cursor` leads to the next page."""
+class HistoryPage(LedgerRows[HistoryRow]):
+    """A `LedgerRows` of a history's rows. Its attribute `cursor` leads to the next page."""
 
     cursor: str

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from tmesh.fusion.encoding import DIGEST_BYTES
-from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, Listing
+from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.requests import SHORT_ID_BYTES
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.waits import catch_up, run_query
@@ -35,7 +35,7 @@ class LedgerReader:
 
     async def list_holdings(
         self, owner: bytes, asset: str | None, issuer: bytes | None
-    ) -> Listing[Holding]:
+    ) -> LedgerRows[Holding]:
         """List an owner's totals. `asset` selects a name as it is spelt, and in NFC."""
         spellings = {asset, asset and normalise_text(asset)}
 
@@ -45,7 +45,7 @@ class LedgerReader:
 
         return await self._list_freshly(query)
 
-    async def list_coins(self, owner: bytes) -> Listing[Coin]:
+    async def list_coins(self, owner: bytes) -> LedgerRows[Coin]:
         """List an owner's unspent outputs."""
 
         def query() -> list[Coin]:
@@ -108,10 +108,10 @@ class LedgerReader:
     def _knows(self, owner: bytes, team: str) -> bool:
         return owner == self._keeper.key or team in self._keeper.teams
 
-    async def _list_freshly(self, query: Callable[[], Iterable[_Row]]) -> Listing[_Row]:
+    async def _list_freshly(self, query: Callable[[], Iterable[_Row]]) -> LedgerRows[_Row]:
         warnings = await catch_up(self._service, spares_judge=True)
         rows = await run_query(self._service, query)
         for warning in warnings:
             log.warning("%s", warning)
         replicas = self._keeper.replicas.items()
-        return Listing(rows, {team: each.state.tip.height for team, each in replicas}, warnings)
+        return LedgerRows(rows, {team: each.state.tip.height for team, each in replicas}, warnings)

@@ -7,7 +7,7 @@ from typing import Any
 
 from tmesh.node.ledger import plain
 from tmesh.node.ledger.calls import Ledger
-from tmesh.node.ledger.listings import Listing
+from tmesh.node.ledger.listings import LedgerRows
 from tmesh.payments.account import HistoryRow
 from tmesh.payments.receipts import Receipt
 from tmesh.support.errors import InvalidInput
@@ -93,7 +93,7 @@ def _describe_known(receipt: Receipt | None) -> dict[str, Any]:
     return {"receipt": None} if receipt is None else plain.describe_receipt(receipt)
 
 
-def _describe_freshness(listing: Listing[Any]) -> dict[str, Any]:
+def _describe_freshness(listing: LedgerRows[Any]) -> dict[str, Any]:
     warnings = {"warnings": listing.warnings} if listing.warnings else {}
     return {"heights": listing.heights, **warnings}
 

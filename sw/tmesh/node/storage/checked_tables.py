@@ -19,7 +19,7 @@ _SCRUBBED_ROWS = 1024
 _SCRUBBED_BYTES = 1 << 20
 
 
-class Table(NamedTuple):
+class TableSchema(NamedTuple):
     """A table whose first `keys` columns identify a row. A last column holds the checksum."""
 
     name: str
@@ -80,7 +80,7 @@ class CheckedTables:
             self._file.rollback()
         self._file.close()
 
-    def _find_row(self, table: Table, condition: str, *values: object) -> Row | None:
+    def _find_row(self, table: TableSchema, condition: str, *values: object) -> Row | None:
         """Return the first row that fits a `condition`, without its checksum."""
         try:  # a context manager would double the time of this hot path
             query = f"SELECT * FROM {table.name} WHERE {condition}"
@@ -89,7 +89,7 @@ class CheckedTables:
             raise FileError(f"{self._path}: {error}") from None
         return None if row is None else self._check_row(table, row)
 
-    def _list_rows(self, table: Table, condition: str, *values: object) -> Iterator[Row]:
+    def _list_rows(self, table: TableSchema, condition: str, *values: object) -> Iterator[Row]:
         for row in self._query(f"SELECT * FROM {table.name} WHERE {condition}", *values):
             yield self._check_row(table, row)
 
@@ -99,7 +99,7 @@ class CheckedTables:
             for row in self._file.execute(query, values):  # noqa: UP028 (the file may close first)
                 yield row
 
-    def _check_row(self, table: Table, row: Row) -> Row:
+    def _check_row(self, table: TableSchema, row: Row) -> Row:
         if not self._has_checksums:
             return row
         fields = row[:-1]
@@ -107,13 +107,13 @@ class CheckedTables:
             raise self._describe_damage(table)
         return fields
 
-    def _describe_damage(self, table: Table) -> FileError:
+    def _describe_damage(self, table: TableSchema) -> FileError:
         reason = f"{self._path}: its table `{table.name}` is damaged"
         if table.is_derived:
             return DamagedState(reason)
         return FileError(f"{reason}, and no block can replace that; restore a backup")
 
-    def _scrub_tables(self, tables: Iterable[Table]) -> Iterator[None]:
+    def _scrub_tables(self, tables: Iterable[TableSchema]) -> Iterator[None]:
         """Check each row, and yield between short steps. A row with a damaged key fits no query."""
         rows = size = 0
         for table in tables:
@@ -128,7 +128,7 @@ class CheckedTables:
                     yield
                 batch = list(self._list_rows(table, later, *batch[-1][: table.keys]))
 
-    def _write_rows(self, table: Table, rows: Sequence[Row], verb: str = "INSERT") -> None:
+    def _write_rows(self, table: TableSchema, rows: Sequence[Row], verb: str = "INSERT") -> None:
         if rows:
             statement = f"{verb} INTO {table.name} VALUES ({'?, ' * len(rows[0])}?)"
             self._write(statement, [(*row, compute_checksum(row)) for row in rows])
@@ -160,6 +160,8 @@ class CheckedTables:
             yield
         except sqlite3.Error as error:
             raise FileError(f"{self._path}: {error}") from None
+        except UnicodeDecodeError:  # of a column's name, or of a message that quotes one
+            raise FileError(f"{self._path}: its tables' definitions are damaged") from None
 
 
 def compute_checksum(fields: Iterable[object]) -> int:

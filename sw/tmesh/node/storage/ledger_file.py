@@ -138,8 +138,16 @@ class LedgerFile(WalletTables):
 
     def list_certificates(self) -> list[bytes]:
         """List all stored certificates unchecked, for a reader that verifies their signatures."""
-        tables = ("items", "spares") if self._has_checksums else ("items",)
-        items = [item for table in tables for (item,) in self._query(f"SELECT bytes FROM {table}")]
+        items = []
+        for log, length in self.lengths.items():
+            if log.has_blocks:
+                query = "SELECT bytes FROM items WHERE log = ?"
+                rows = list(self._query(query, self._log_ids[log]))
+                if len(rows) != length:
+                    raise self._describe_damage(schema.ITEMS)
+                items += [item for (item,) in rows]
+        if self._has_checksums:
+            items += [item for (item,) in self._query("SELECT bytes FROM spares")]
         # SQLite checks no column's type, so a damaged file can hold any value anywhere.
         if not all(isinstance(item, bytes) for item in items):
             raise self._describe_damage(schema.ITEMS)
@@ -189,10 +197,9 @@ class LedgerFile(WalletTables):
             raise FileError(f"{self._path}: it holds no ledger")
         self._has_checksums = version == VERSION
         self._file.execute("BEGIN")
-        with contextlib.suppress(FileError, TypeError, ValueError):  # the merge needs neither
-            self._load_logs()
-            if self._has_checksums:
-                self._load_counts()
+        if self._has_checksums:
+            self._load_counts()
+        self._load_logs()
 
     def _open_for_writing(self, version: int) -> None:
         if self._path is not None:
@@ -265,7 +272,10 @@ class LedgerFile(WalletTables):
         self.counts = {row[0]: SlotCounts(*row[1:]) for row in self._list_rows(schema.COUNTS, "1")}
 
     def _load_logs(self) -> None:
-        for log_id, source, target, length, slots in list(self._list_rows(schema.LOGS, "1")):
+        for row in list(self._list_rows(schema.LOGS, "1")):
+            if len(row) != len(schema.LOGS.columns.split(",")):  # version 1 has no checksum to tell
+                raise self._describe_damage(schema.LOGS)
+            log_id, source, target, length, slots = row
             log = LogId(source, target)
             self._log_ids[log] = log_id
             self.lengths[log] = length

@@ -1,6 +1,6 @@
 """The tables of a node's file `*.ledger`. docs/formats/nodes.md says what each holds."""
 
-from tmesh.node.storage.checked_tables import Table
+from tmesh.node.storage.checked_tables import TableSchema
 
 #: Version 1 is that of release 0.12.0. It has no checksums, no history and no counts.
 VERSION = 2
@@ -8,10 +8,10 @@ VERSION = 2
 _OUTPUT = "id BLOB, issuer BLOB, asset TEXT, amount INTEGER, owner BLOB, team TEXT"
 
 # No block can replace these.
-NODE = Table("node", "id INTEGER, owner BLOB, starts INTEGER", is_derived=False)
-COUNTS = Table("counts", "team TEXT, reached INTEGER, wanted INTEGER", is_derived=False)
-NAMES = Table("names", "asset TEXT, issuer BLOB", is_derived=False)
-CALLS = Table(
+NODE = TableSchema("node", "id INTEGER, owner BLOB, starts INTEGER", is_derived=False)
+COUNTS = TableSchema("counts", "team TEXT, reached INTEGER, wanted INTEGER", is_derived=False)
+NAMES = TableSchema("names", "asset TEXT, issuer BLOB", is_derived=False)
+CALLS = TableSchema(
     "calls",
     "id TEXT, id_hash INTEGER, body BLOB, proofs BLOB, is_bare INTEGER",
     is_derived=False,
@@ -19,8 +19,8 @@ CALLS = Table(
 )
 
 # The blocks and receipts.
-LOGS = Table("logs", "id INTEGER, source TEXT, target TEXT, length INTEGER, slots INTEGER")
-ITEMS = Table(
+LOGS = TableSchema("logs", "id INTEGER, source TEXT, target TEXT, length INTEGER, slots INTEGER")
+ITEMS = TableSchema(
     "items",
     "log INTEGER, position INTEGER, key BLOB, checksum BLOB, bytes BLOB",
     keys=2,
@@ -28,16 +28,16 @@ ITEMS = Table(
 )
 
 # The teams' state.
-SLOTS = Table("slots", "team TEXT, number INTEGER, is_backed INTEGER", keys=2)
-COMMITS = Table("commits", "id BLOB, team TEXT, slot INTEGER, place INTEGER")
-IMPORTS = Table("imports", "id BLOB, team TEXT")
-OUTPUTS = Table("outputs", _OUTPUT)
+SLOTS = TableSchema("slots", "team TEXT, number INTEGER, is_backed INTEGER", keys=2)
+COMMITS = TableSchema("commits", "id BLOB, team TEXT, slot INTEGER, place INTEGER")
+IMPORTS = TableSchema("imports", "id BLOB, team TEXT")
+OUTPUTS = TableSchema("outputs", _OUTPUT)
 
 # The wallet. A sum of amounts can exceed SQLite's integers, so it is text.
-WALLET = Table("wallet", _OUTPUT)
-HOLDINGS = Table("holdings", "asset TEXT, issuer BLOB, team TEXT, amount TEXT", keys=3)
-SIGNED = Table("signed", "nonce BLOB, id BLOB")
-HISTORY = Table(
+WALLET = TableSchema("wallet", _OUTPUT)
+HOLDINGS = TableSchema("holdings", "asset TEXT, issuer BLOB, team TEXT, amount TEXT", keys=3)
+SIGNED = TableSchema("signed", "nonce BLOB, id BLOB")
+HISTORY = TableSchema(
     "history",
     "position INTEGER, digest BLOB, part INTEGER, direction TEXT, amount TEXT, asset TEXT, "
     "issuer BLOB, payer BLOB, payee BLOB, memo TEXT, team TEXT, height INTEGER, id BLOB",
