@@ -1,6 +1,5 @@
 """Checks the file of a receipt for `tmesh verify`, and prints its transfer."""
 
-import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -10,8 +9,10 @@ import typer
 
 from tmesh.cli.amounts import parse_amount
 from tmesh.cli.ledger_lines import KeyLabels, print_verdict
+from tmesh.cli.ledger_text import label_members
 from tmesh.cli.node_text import read_swarm
 from tmesh.cli.options import print_warning
+from tmesh.node.ledger.keys import HEX_KEY
 from tmesh.node.ledger.plain import describe_receipt, describe_transfer
 from tmesh.node.members import Swarm
 from tmesh.payments import Receipt
@@ -23,8 +24,6 @@ from tmesh.support.text import escape_controls
 
 #: The exit status of a genuine receipt that misses a demand. A false one has status 2.
 _MISFIT = 1
-
-_HEX_KEY = re.compile("[0-9a-fA-F]{64}")
 
 
 def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
@@ -66,7 +65,7 @@ def verify_receipt(
         raise InvalidCertificate(
             f"{error}: it is false, or {swarm_file} is old or of another swarm"
         ) from None
-    labels = KeyLabels(member.key for member in swarm.members)
+    labels = label_members(swarm)
     if misfits := _list_misfits(receipt, demands):
         missed = " and ".join(f"--{name}" for name in misfits)
         facts = labels.format_transfer(describe_transfer(receipt.transfer))
@@ -86,7 +85,7 @@ def _parse_demand(name: str, text: str, swarm: Swarm) -> object:
 
 
 def _find_key(option: str, text: str, swarm: Swarm) -> bytes:
-    if _HEX_KEY.fullmatch(text):
+    if HEX_KEY.fullmatch(text):
         return bytes.fromhex(text)
     for agent, member in enumerate(swarm.members):
         if text in (str(agent), member.address):

@@ -85,25 +85,20 @@ class Feed(Generic[EventT]):
             if not self._subscriptions[key]:
                 del self._subscriptions[key]
 
-    async def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
-        """Yield the initial events `first`, and then new events as they are published.
+    def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
+        """Yield the initial events `first`, and then each event from this call on.
 
         The stream omits events that `publish` addresses to a label, such as one slot. Raises
         `LinkError` when the node stops, or if the reader falls too far behind.
         """
-        with self.subscribe() as subscription:
-            for event in list(first):
-                yield event
-            while True:
-                yield await subscription.get()
-
-    def stream_from_now(self) -> AsyncGenerator[EventT, None]:
-        """Return a `stream` that starts with this call, and not only at its first read."""
         stack = contextlib.ExitStack()
         subscription = stack.enter_context(self.subscribe())
+        initial = list(first)
 
         async def read_events() -> AsyncGenerator[EventT, None]:
             with stack:
+                for event in initial:
+                    yield event
                 while True:
                     yield await subscription.get()
 

@@ -35,8 +35,8 @@ class LedgerCopies:
 
     Attributes
     ----------
-    teams
-        The prefixes of the member's teams.
+    teams, joined_teams
+        The prefixes of the member's teams: the present ones, and all that it was ever in.
     replicas
         The ledgers that it applies: those of its teams, of the teams that it has left, and of the
         teams that it has *adopted*, since they keep a coin of its own. A rebuild replaces them.
@@ -55,6 +55,7 @@ class LedgerCopies:
         self.key = key
         self.store = store
         self.teams = roster.list_teams(key)
+        self.joined_teams = roster.list_teams(key, ever=True)
         self.replicas: dict[str, Replica] = {}
         self.recent: dict[bytes, SlotCertificate] = {}
         self.logs = LogSync(store, roster.prefixes, wants_log, self._take_item)
@@ -106,7 +107,7 @@ class LedgerCopies:
 
     def _open_replicas(self) -> None:
         adopted = self.store.counts.keys() & self.roster.teams.keys()
-        for team in sorted({*self.roster.list_teams(self.key, ever=True), *adopted}):
+        for team in sorted({*self.joined_teams, *adopted}):
             self.replicas[team] = Replica(self.roster, team, self.store.open_team(team))
 
     # Blocks
@@ -163,7 +164,7 @@ class LedgerCopies:
             del self.recent[next(iter(self.recent))]
         self._book_commits(replica.state)
         if len(self.roster.teams) > 1:
-            is_adopted = team not in self.roster.list_teams(self.key, ever=True)
+            is_adopted = team not in self.joined_teams
             for receipt in filter(None, (result.receipt for result in results)):
                 if self._log_receipt(receipt) and is_adopted and is_new:
                     self._notices.append(ReceiptArrived(receipt))

@@ -3,7 +3,7 @@
 import dataclasses
 import functools
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol, Self
 
 import cbor2
@@ -21,7 +21,7 @@ from tmesh.fusion.blocks.header import BlockHeader
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
 from tmesh.payments.roster import SwarmRoster, name_slot
-from tmesh.payments.transfers import Transfer, normalise_text
+from tmesh.payments.transfers import Transfer, normalise_text, split_output_id
 from tmesh.support import checks
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
@@ -235,6 +235,15 @@ def _read_text(argument: str, text: object) -> str:
     if not isinstance(text, str):
         raise InvalidInput(f"{argument} must be text, not {type(text).__name__}")
     return normalise_text(text)
+
+
+def find_input_receipts(
+    inputs: Iterable[bytes], team: str, find_receipt: Callable[[bytes], bytes | None]
+) -> list[bytes]:
+    """Return the encoded receipts that `team` needs for those `inputs` that other teams made."""
+    makers = dict.fromkeys(split_output_id(output_id)[0] for output_id in inputs)
+    receipts = filter(None, map(find_receipt, makers))
+    return [encoded for encoded in receipts if Receipt.decode(encoded).transfer.team != team]
 
 
 def is_receipt(data: bytes) -> bool:

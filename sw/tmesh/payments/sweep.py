@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterable
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.payments.receipts import Receipt
-from tmesh.payments.transfers import Coin, Transfer, split_output_id
+from tmesh.payments.receipts import find_input_receipts
+from tmesh.payments.transfers import Coin, Transfer
 
 
 def sign_sweep(
@@ -21,10 +21,7 @@ def sign_sweep(
     """
     entries = []
     for coin_id, output in coins:
-        receipt = find_receipt(split_output_id(coin_id)[0])
-        is_foreign = receipt is not None and Receipt.decode(receipt).transfer.team != output.team
         transfer = Transfer([coin_id], [output._replace(owner=payee)], team=output.team)
-        entries.append(
-            transfer.sign(swarm_id, [secret], [receipt] if receipt and is_foreign else [])
-        )
+        receipts = find_input_receipts(transfer.inputs, transfer.team, find_receipt)
+        entries.append(transfer.sign(swarm_id, [secret], receipts))
     return entries

@@ -4,7 +4,7 @@ import contextlib
 import itertools
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
@@ -12,6 +12,7 @@ from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
 from tmesh.payments.account import derive_merge_nonce
 from tmesh.payments.keeper import Keeper
+from tmesh.payments.receipts import find_input_receipts
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.transfers import (
     MAX_AMOUNT,
@@ -20,7 +21,6 @@ from tmesh.payments.transfers import (
     Coin,
     Output,
     Transfer,
-    split_output_id,
 )
 
 #: A transfer lives for this many blocks beyond those that the queue needs. The wallet cancels a
@@ -169,7 +169,8 @@ class Wallet:
         """Yield transfers that turn one team's `coins` into fewer coins in the order's team."""
         while coins and (merge := self._build_merge(coins[:MAX_ENDS], order)):
             entry, count = merge
-            if count > 1 or coins[0].output.team != order.team or self._find_receipts(coins[:1]):
+            team = coins[0].output.team
+            if count > 1 or team != order.team or self._find_receipts(coins[:1], team):
                 yield entry
             coins = coins[count:]
 
@@ -203,17 +204,12 @@ class Wallet:
         if any(output.team != team for output in outputs):
             self._check_receipt_size(transfer)
         return transfer.sign(
-            self._keeper.roster.swarm_id, [self._secret], self._find_receipts(coins)
+            self._keeper.roster.swarm_id, [self._secret], self._find_receipts(coins, team)
         )
 
-    def _find_receipts(self, coins: Iterable[Coin]) -> list[bytes]:
-        """Return the receipts of those `coins` that another team has made."""
-        store, receipts = self._keeper.store, {}
-        for coin in coins:
-            maker, _ = split_output_id(coin.id)
-            if store.open_team(coin.output.team).find_commit(maker) is None:
-                receipts[maker] = store.find_receipt(maker)
-        return list(filter(None, receipts.values()))
+    def _find_receipts(self, coins: Sequence[Coin], team: str) -> list[bytes]:
+        inputs = (coin.id for coin in coins)
+        return find_input_receipts(inputs, team, self._keeper.store.find_receipt)
 
     def _check_receipt_size(self, transfer: Transfer) -> None:
         """Refuse a transfer to another team, if no entry there could hold its receipt."""

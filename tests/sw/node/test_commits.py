@@ -94,10 +94,10 @@ async def test_a_caller_recognises_its_own_name(tmp_path, spelling):
 async def test_a_caller_that_does_not_decide_recognises_its_name_too(tmp_path, call):
     async with running(make_swarm(tmp_path)) as (node, *others):
         getattr(node, call)("coin", Transaction(DECOMPOSED_NAME, 0.9))
-        watched = asyncio.ensure_future(anext(node.watch()))
+        watched = node.watch()  # it starts now, and not at its first read
         await decide_all(others, "coin", PAY)
         final = await node.final("coin")
-        for result in await watched, final, parse_certificate(describe_result(final)):
+        for result in await anext(watched), final, parse_certificate(describe_result(final)):
             assert result.value.name.encode() == DECOMPOSED_NAME.encode()
 
 

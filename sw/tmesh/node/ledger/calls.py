@@ -28,10 +28,10 @@ from tmesh.node.members import Member
 from tmesh.payments.account import Cursor, HistoryRow
 from tmesh.payments.account import Holding as Holding
 from tmesh.payments.account import sum_coins as sum_coins
-from tmesh.payments.receipts import Receipt
+from tmesh.payments.receipts import Receipt, find_input_receipts
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.state import TransferResult
-from tmesh.payments.transfers import MAX_AMOUNT, Coin, Output, Transfer, split_output_id
+from tmesh.payments.transfers import MAX_AMOUNT, Coin, Output, Transfer
 from tmesh.payments.wallet import PaymentOrder
 from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput, LinkError
@@ -230,7 +230,7 @@ class Ledger:
         each new one, without a gap or a repeat.
         """
         if after is None:
-            return self._service.events.results.stream_from_now()
+            return self._service.events.results.stream()
         return self._reader.follow_history(Cursor.parse(after))
 
     async def backup(self, file: str | Path) -> None:
@@ -261,10 +261,10 @@ class Ledger:
 
     def _sign(self, transfer: Transfer) -> SignedTransfer:
         transfer.encode()  # that checks the inputs
-        makers = dict.fromkeys(split_output_id(name)[0] for name in transfer.inputs)
-        receipts = filter(None, map(self._service.file.find_receipt, makers))
-        foreign = [data for data in receipts if Receipt.decode(data).transfer.team != transfer.team]
-        return transfer.sign(self.swarm_id, [self._secret], foreign)
+        receipts = find_input_receipts(
+            transfer.inputs, transfer.team, self._service.file.find_receipt
+        )
+        return transfer.sign(self.swarm_id, [self._secret], receipts)
 
     def _check_payees(self, transfer: Transfer) -> None:
         """Refuse to pay a weak key, whose coins are frozen from version 2 on. Version 1 warns."""

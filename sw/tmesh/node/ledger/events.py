@@ -32,8 +32,6 @@ class LedgerEvents:
         self.results = Feed[TransferResult](stopped)
         self.outcomes = Feed[TransferResult | None](stopped)
         self._changes = Feed[None](stopped)
-        #: The teams that the node is in, or was in.
-        self._own_teams = keeper.roster.list_teams(keeper.key, ever=True)
 
     async def await_change(self, *, or_message: bool = False) -> None:
         """Wait until coins or heights may have changed, and at most for a period."""
@@ -60,7 +58,7 @@ class LedgerEvents:
 
     def publish_slot(self, slot: Slot, results: Iterable[TransferResult]) -> None:
         """Tell of an applied slot's verdicts."""
-        is_own = find_team(slot) in self._own_teams
+        is_own = find_team(slot) in self._keeper.joined_teams
         for result in results:
             # The receipt of a commit that pays into the node's teams tells the watchers.
             if is_own or (self._pays_node(result) and not self._pays_into_teams(result)):
@@ -74,7 +72,7 @@ class LedgerEvents:
         source = receipt.transfer.team
         is_unapplied = source not in self._keeper.replicas
         is_incoming = self._pays_into_teams(result) or (is_unapplied and self._pays_node(result))
-        if is_incoming and source not in self._own_teams:
+        if is_incoming and source not in self._keeper.joined_teams:
             self.results.publish(result)
         self.outcomes.publish(result, receipt.id)
         self.note_change()

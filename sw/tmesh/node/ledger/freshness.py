@@ -49,7 +49,7 @@ class Freshness:
         keeper, paying = self._keeper, self._list_paying()
         if keeper.is_rebuilding or any(each.is_replaying for each in keeper.replicas.values()):
             return False
-        for team in {*paying, *keeper.roster.list_teams(keeper.key, ever=True)} - self._caught_up:
+        for team in {*paying, *keeper.joined_teams} - self._caught_up:
             target = self._find_target(log := LogId(team, team))
             if target is not None and self._has_reached(log, target):
                 self._caught_up.add(team)

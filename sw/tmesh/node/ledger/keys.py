@@ -16,13 +16,13 @@ KeyName: TypeAlias = int | str | bytes
 # `tmesh.consensus.wire.keys` has the same length, but would load both libraries of signatures.
 _KEY_BYTES = 32
 
-_HEX_KEY = re.compile(f"[0-9a-fA-F]{{{2 * _KEY_BYTES}}}")
+HEX_KEY = re.compile(f"[0-9a-fA-F]{{{2 * _KEY_BYTES}}}")
 _LONG_HEX = re.compile(f"[0-9a-fA-F]{{{_KEY_BYTES + 1},}}")
 
 
 def find_key(argument: str, name: KeyName, members: MemberNames) -> bytes:
     """Return the public key that `name` means. Raises `InvalidInput` about the `argument`."""
-    if isinstance(name, str) and _HEX_KEY.fullmatch(name):
+    if isinstance(name, str) and HEX_KEY.fullmatch(name):
         name = bytes.fromhex(name)
     if isinstance(name, bytes):
         return octets(argument, name, _KEY_BYTES)

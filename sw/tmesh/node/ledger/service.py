@@ -202,8 +202,7 @@ class LedgerService:
             }
             for team, replica in keeper.replicas.items()
         }
-        own_teams = keeper.roster.list_teams(keeper.key, ever=True)
-        followed = (team for team in keeper.roster.prefixes if team not in own_teams)
+        followed = (team for team in keeper.roster.prefixes if team not in keeper.joined_teams)
         slots = {team: self.file.open_team(team).count_certified() for team in followed}
         return {
             "swarm": keeper.roster.swarm_id.hex(),

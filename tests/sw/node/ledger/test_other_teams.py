@@ -6,24 +6,15 @@ import dataclasses
 import pytest
 
 from tests.sw.node.handover.test_handover import change_members
-from tests.sw.node.ledger.books import count_credit, make_swarm, running
+from tests.sw.node.ledger.books import count_credit, running
 from tests.sw.node.ledger.test_calls import BOB, expect_refusal
-from tests.sw.node.ledger.test_teams import list_teams
+from tests.sw.node.ledger.test_teams import list_teams, make_teams
 from tests.sw.node.swarms import Air, make_folders, read_cards, simulated, split
 from tmesh import Client, InvalidInput
 from tmesh.consensus.genesis import SectionRules
-from tmesh.node.home import SETTINGS
 from tmesh.payments import Cause, MayStillCommit, Output, Transfer
 
 VERSIONS = pytest.mark.parametrize("ledger", [True, 2])
-
-
-def make_teams(place, count, ledger, follow, **agents):
-    folders = make_swarm(place, count, ledger=ledger, teams=list_teams(**agents))
-    for folder in folders:
-        with (folder / SETTINGS).open("a") as settings:
-            settings.write(f'follow = "{follow}"\n')
-    return folders
 
 
 @VERSIONS
@@ -31,7 +22,7 @@ def make_teams(place, count, ledger, follow, **agents):
 @simulated
 async def test_a_member_without_a_team_pays_through_others(tmp_path, ledger, follow):
     Air.links = lambda source, target: abs(source - target) == 1
-    folders = make_teams(tmp_path, 5, ledger, follow, a=(0, 1), b=(1, 2))
+    folders = make_teams(tmp_path, follow, count=5, ledger=ledger, a=(0, 1), b=(1, 2))
     async with running(folders) as nodes:
         outsider = nodes[4].ledger
         for payer in (0, 2):
@@ -59,7 +50,7 @@ async def test_a_refusal_is_final_also_for_a_member_without_a_team(tmp_path):
     async def doubt_payments(transfer, spent):
         return float(not spent)
 
-    folders = make_teams(tmp_path, 3, 2, "all", a=(0, 1))
+    folders = make_teams(tmp_path, "all", count=3, ledger=2, a=(0, 1))
     async with running(folders, doubt_payments) as nodes:
         await nodes[0].ledger.issue(20, "credit", to=2)
         await asyncio.sleep(2)
@@ -69,7 +60,7 @@ async def test_a_refusal_is_final_also_for_a_member_without_a_team(tmp_path):
 
 @simulated
 async def test_a_deposit_refuses_a_receipt_that_is_false_or_for_another_key(tmp_path):
-    async with running(make_teams(tmp_path, 2, 2, "own", a=[0])) as nodes:
+    async with running(make_teams(tmp_path, "own", count=2, ledger=2, a=[0])) as nodes:
         receipt = await nodes[0].ledger.issue(20, "credit")
         with pytest.raises(InvalidInput, match="pays nothing to this node"):
             await nodes[1].ledger.deposit(receipt)
@@ -82,7 +73,10 @@ async def test_a_deposit_refuses_a_receipt_that_is_false_or_for_another_key(tmp_
 @VERSIONS
 @simulated
 async def test_a_new_member_spends_the_coins_that_it_got_before_joining(tmp_path, ledger):
-    old, (robot,) = make_teams(tmp_path, 2, ledger, "all", a=[0], b=[1]), make_folders(tmp_path, 1)
+    old, (robot,) = (
+        make_teams(tmp_path, "all", count=2, ledger=ledger, a=[0], b=[1]),
+        make_folders(tmp_path, 1),
+    )
     async with running(old) as nodes:
         await nodes[0].ledger.issue(50, "credit", to=read_cards([robot])[0].key)
         rules = SectionRules(ledger=ledger, teams=list_teams(a=[0], b=[1, 2]))
@@ -96,7 +90,7 @@ async def test_a_new_member_spends_the_coins_that_it_got_before_joining(tmp_path
 @VERSIONS
 @simulated
 async def test_a_repeated_call_ends_after_its_coins_have_left_the_old_team(tmp_path, ledger):
-    folders = make_teams(tmp_path, 5, ledger, "all", a=range(4), b=range(1, 5))
+    folders = make_teams(tmp_path, "all", count=5, ledger=ledger, a=range(4), b=range(1, 5))
     async with running(folders) as nodes:
         await nodes[0].ledger.issue(100, "credit")
         teams = list_teams(a=range(1, 5), b=range(4))
@@ -114,7 +108,7 @@ async def test_a_repeated_call_ends_after_its_coins_have_left_the_old_team(tmp_p
 
 @simulated
 async def test_a_false_transfer_for_another_team_gets_its_verdict(tmp_path):
-    async with running(make_teams(tmp_path, 2, 2, "own", a=[0], b=[1])) as nodes:
+    async with running(make_teams(tmp_path, "own", count=2, ledger=2, a=[0], b=[1])) as nodes:
         forged = Transfer([], [Output(BOB.public, "credit", 1, team="a/")], team="a/")
         await expect_refusal(nodes[1].ledger.submit(forged), Cause.UNBALANCED)
 
@@ -122,7 +116,7 @@ async def test_a_false_transfer_for_another_team_gets_its_verdict(tmp_path):
 @VERSIONS
 @simulated
 async def test_any_member_submits_the_sweep_of_a_departed_one(tmp_path, ledger):
-    old = make_teams(tmp_path, 4, ledger, "own", a=(0, 3), b=(1, 3), c=[2])
+    old = make_teams(tmp_path, "own", count=4, ledger=ledger, a=(0, 3), b=(1, 3), c=[2])
     backup = tmp_path / "backup"
     async with running(old) as nodes:
         key = nodes[3].ledger.key

@@ -22,9 +22,9 @@ def list_teams(**agents):
     return [Team(prefix=f"{name}/", agents=list(members)) for name, members in agents.items()]
 
 
-def make_teams(place, follow, **agents):
-    count = 1 + max(map(max, agents.values()))
-    folders = make_swarm(place, count, teams=list_teams(**agents))
+def make_teams(place, follow, *, count=None, ledger=True, **agents):
+    count = count or 1 + max(map(max, agents.values()))
+    folders = make_swarm(place, count, ledger=ledger, teams=list_teams(**agents))
     for folder in folders:
         with (folder / SETTINGS).open("a") as settings:
             settings.write(f'follow = "{follow}"\n')
