@@ -3,10 +3,11 @@
 import dataclasses
 import math
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tmesh.support.errors import NotSupported
+from tmesh_hw.asic.flow.joined_library import join_libraries
 from tmesh_hw.asic.mapping import ASAP7_CELLS, SG13G2_CELLS, SpecialCells
 
 
@@ -26,6 +27,8 @@ class Process:
     default_mhz: the clock that a layout aims at, unless the user names one.
     large_cells: a block of more cells is large. `name`_large.tcl gives its wires more room, and
         other stages buffer them.
+    library_parts: the published Liberty files of each corner, if it has several. Unless the folder
+        holds the corner's own file, their `used_cells` are joined into one.
 
     Files are given as patterns, and may lie anywhere in the `folder`.
     """
@@ -45,6 +48,8 @@ class Process:
     has_antenna_rules: bool = False
     gds: str = ""
     layer_map: str = ""
+    library_parts: Mapping[str, Sequence[str]] = dataclasses.field(default_factory=dict)
+    used_cells: tuple[str, ...] = ()
 
     def find_file(self, pattern: str) -> Path:
         """Return the process's file that matches `pattern`. Raises `NotSupported` if none does."""
@@ -57,13 +62,29 @@ class Process:
 
     def find_liberty(self, corner: str = "typical") -> Path:
         """Return the Liberty file of a `corner`."""
-        return self.find_file(self.corners[corner])
+        try:
+            return self.find_file(self.corners[corner])
+        except NotSupported:
+            if corner not in self.library_parts:
+                raise
+        parts = [self.find_file(pattern) for pattern in self.library_parts[corner]]
+        return join_libraries(parts, self.used_cells)
 
     def list_files(self) -> list[Path]:
         """Return all files that a layout reads."""
-        patterns = *self.corners.values(), *self.lefs, self.extraction_rules
-        optional = filter(None, (self.gds, self.layer_map))
-        return [self.find_file(pattern) for pattern in (*patterns, *optional)]
+        patterns = filter(None, (*self.lefs, self.extraction_rules, self.gds, self.layer_map))
+        return [*map(self.find_liberty, self.corners), *map(self.find_file, patterns)]
+
+
+def _list_asap7_parts(transistors: str) -> list[str]:
+    """Return the patterns of ASAP7's five Liberty files for typical or slow `transistors`."""
+    kinds = "AO", "INVBUF", "OA", "SEQ", "SIMPLE"
+    return [f"asap7sc7p5t_{kind}_RVT_{transistors}_nldm_*.lib*" for kind in kinds]
+
+
+def _list_asap7_cells() -> tuple[str, ...]:
+    _, *lines = Path(__file__).with_name("asap7_cells.txt").read_text("utf-8").splitlines()
+    return tuple(f"{name}_ASAP7_75t_R" for line in lines for name in line.split())
 
 
 SG13G2 = Process(
@@ -94,7 +115,7 @@ ASAP7 = Process(
     name="asap7",
     title="ASAP7",
     folder="asap7",
-    source="docs/asic.md tells what $PDK_ROOT/asap7 must hold",
+    source="set PDK_ROOT to flow/platforms in a checkout of OpenROAD-flow-scripts",
     cells=ASAP7_CELLS,
     slow_cells=("HB*",),
     corners={"typical": "asap7_rvt_tt_routing.lib", "slow": "asap7_rvt_ss_routing.lib"},
@@ -103,6 +124,8 @@ ASAP7 = Process(
     unit=1e-3,
     default_mhz=1600,
     large_cells=350_000,  # between one lane of `tensor-step` and two
+    library_parts={"typical": _list_asap7_parts("TT"), "slow": _list_asap7_parts("SS")},
+    used_cells=_list_asap7_cells(),
 )
 
 PROCESSES = {process.name: process for process in (SG13G2, ASAP7)}
