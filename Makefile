@@ -60,9 +60,9 @@ verilog: $(VENV)/.run ## Verilog with AXI ports, of a BLOCK=tensor-mac or an eng
 	@$(if $(BLOCK)$(CONFIG)$(ARGS),,echo "tmesh: this is the older engine 'default'. For the tensor engine, run: make verilog CONFIG=ecpix5-tensor" >&2)
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG),$(if $(ARGS),,--config default))) $(ARGS)
 
-# ARGS has further options, such as --process asap7. It needs OpenROAD and PDK_ROOT.
-layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier (20 min), or of a BLOCK=tensor-partial-trace; see docs/asic.md
-	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(ARGS)
+# It needs OpenROAD and PDK_ROOT. ARGS replaces the options, as in ARGS="--margins --rule-check".
+layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier (10 min), or of a BLOCK=tensor-partial-trace; see docs/asic.md
+	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(or $(ARGS),--margins)
 
 ##@ Install
 

@@ -39,6 +39,13 @@ def asic(
             "Compare the step with C.",
         ),
     ] = False,
+    margins: Annotated[
+        bool,
+        typer.Option(
+            "--margins",
+            help="With --routed, lay out the signed-off blocks: with IHP's margins and rule check.",
+        ),
+    ] = False,
 ) -> None:
     """Measure the area, clock rate and energy of designs in SG13G2, an open 130 nm ASIC process.
 
@@ -49,13 +56,15 @@ def asic(
     """
     from tmesh_hw.asic.report import BLOCKS, layouts, report
 
+    if margins and not routed:
+        raise InvalidInput("--margins needs --routed")
     if routed:
         if layout or picture or glitches:
             raise InvalidInput("--routed takes neither --layout, --picture nor --glitches")
         from tmesh_lab.experiments.layouts import report_layouts
 
         check_outputs(json_path)
-        write_json(json_path, report_layouts(blocks or ()))
+        write_json(json_path, report_layouts(blocks or (), margins))
         return
     if layout is not None:
         if picture:

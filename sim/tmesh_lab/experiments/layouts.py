@@ -24,6 +24,13 @@ JOBS = (
     LayoutJob("tensor-step lanes=2", "asap7", "global", mhz=1500),
 )
 
+#: The layouts of docs/asic.md, which IHP's checks judge.
+SIGNED_OFF_JOBS = (
+    LayoutJob("complex-multiplier width=18", mhz=300, margins=True, rule_check=True),
+    LayoutJob("tensor-partial-trace", mhz=280, margins=True, rule_check=True),
+    LayoutJob("tensor-step interval=16", mhz=250, margins=True, rule_check=True),
+)
+
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.
 _PAIRS = 32, 64, 256, 1024
 _TURNS = 50
@@ -32,29 +39,35 @@ _TURNS = 50
 _CORE_WATTS = 3
 
 
-def select_jobs(blocks: Sequence[str]) -> list[LayoutJob]:
-    """Return those of `JOBS` that lay out one of the `blocks`, or all of them for none."""
-    known = list(dict.fromkeys(job.block for job in JOBS))
+def select_jobs(blocks: Sequence[str], margins: bool = False) -> list[LayoutJob]:
+    """Return the jobs, with or without `margins`, of the `blocks`. No blocks select all jobs."""
+    jobs = SIGNED_OFF_JOBS if margins else JOBS
+    known = list(dict.fromkeys(job.block for job in jobs))
     for block in blocks:
         if block not in known:
             raise InvalidInput(
                 f"--routed has the designs {', '.join(map(repr, known))}; "
                 f"for {block!r}, run tmesh layout"
             )
-    return [job for job in JOBS if job.block in blocks or not blocks]
+    return [job for job in jobs if job.block in blocks or not blocks]
 
 
-def report_layouts(blocks: Sequence[str] = ()) -> dict[str, Any]:
+def report_layouts(blocks: Sequence[str] = (), margins: bool = False) -> dict[str, Any]:
     """Lay out or resume the jobs of `blocks`. Print Markdown tables, and return their figures."""
     reports = []
-    for job in select_jobs(blocks):
+    for job in select_jobs(blocks, margins):
         report = lay_out(job, job.name_folder(), lambda line: print(line, file=sys.stderr))
         # A layout that only misses its clock works at a lower one. The table shows both.
         if faults := [text for text in report.failures if not text.startswith("setup")]:
             raise ToolError(f"{job.name_folder()}: {'; '.join(faults)}")
+        if margins and not report.is_signed_off:
+            raise ToolError(f"{job.name_folder()}: the block is not signed off; see report.md")
         reports.append(report)
     c_ns = time_step_in_c()
-    _print_layouts(reports)
+    if margins:
+        _print_signed_off(reports)
+    else:
+        _print_layouts(reports)
     _print_steps(reports, c_ns)
     return {"layouts": [dataclasses.asdict(report) for report in reports], "c_ns": c_ns}
 
@@ -84,6 +97,23 @@ def _print_layouts(reports: list[LayoutReport]) -> None:
             f"{report.cell_um2:,.0f}",
             f"{report.registers:,}",
             energy,
+        )
+        print(f"| {' | '.join(cells)} |")
+
+
+def _print_signed_off(reports: list[LayoutReport]) -> None:
+    areas = "cells, mm² | die, mm²"
+    print(f"| block | MHz, aim | MHz, typical | MHz, slow | {areas} | pJ an operation |")
+    print("|---|--:|--:|--:|--:|--:|--:|")
+    for report in reports:
+        assert report.die_um2 is not None
+        assert report.operation_nj is not None
+        cells = (
+            f"`{report.job.block}`",
+            f"{report.job.mhz:,.0f}",
+            *(f"{report.corners[corner].mhz:,.0f}" for corner in ("typical", "slow")),
+            *(f"{area / 1e6:.2f}" for area in (report.cell_um2, report.die_um2)),
+            f"{1000 * report.operation_nj['total']:,.0f}",
         )
         print(f"| {' | '.join(cells)} |")
 

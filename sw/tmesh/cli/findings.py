@@ -47,4 +47,6 @@ def findings() -> list[ToolFinding]:
         results.append(ToolFinding(program, shutil.which(program), remedy, required=False))
     remedy = "github.com/The-OpenROAD-Project/OpenROAD (for tmesh layout)"
     results.append(ToolFinding("openroad", shutil.which("openroad"), remedy, required=False))
+    remedy = "klayout.de (for tmesh layout --rule-check)"
+    results.append(ToolFinding("klayout", shutil.which("klayout"), remedy, required=False))
     return results

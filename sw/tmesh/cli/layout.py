@@ -30,6 +30,22 @@ def layout(
     folder: Annotated[
         Path | None, typer.Option(help="Folder for the files. Default: one in build/layout.")
     ] = None,
+    margins: Annotated[
+        bool,
+        typer.Option(
+            "--margins",
+            help="Time the layout with IHP's clock uncertainty, derates and I/O delays, and "
+            "enforce its slew limit.",
+        ),
+    ] = False,
+    rule_check: Annotated[
+        bool,
+        typer.Option(
+            "--rule-check",
+            help="Run IHP's DRC and antenna rules on the GDS, and its LVS. It needs the program "
+            "KLayout.",
+        ),
+    ] = False,
 ) -> int:
     """Lay a block out as an ASIC with OpenROAD, and check its timing, its wires and its bits.
 
@@ -39,7 +55,7 @@ def layout(
     from tmesh_hw.asic.flow.job import LayoutJob
     from tmesh_hw.asic.flow.stages import lay_out
 
-    job = LayoutJob(" ".join(block.split()), process, until, mhz)
+    job = LayoutJob(" ".join(block.split()), process, until, mhz, margins, rule_check)
     folder = folder or job.name_folder()
     try:
         report = lay_out(job, folder, lambda line: print(line, flush=True))

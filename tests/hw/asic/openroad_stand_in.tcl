@@ -4,11 +4,6 @@
 # Each of OpenROAD's commands is noted in calls.txt. The files that the flow reads get plausible
 # contents. Environment variables that start with FAULT_ plant what the checks must find.
 
-if {$argv eq "-version"} {
-  puts stand-in
-  exit
-}
-
 proc read_file {path} {
   set file [open $path]
   set text [read $file]
@@ -26,6 +21,11 @@ proc planted {name default} {
   expr {[info exists ::env(FAULT_$name)] ? $::env(FAULT_$name) : $default}
 }
 
+if {$argv eq "-version"} {
+  puts [planted VERSION 26Q3]
+  exit
+}
+
 proc unknown {args} {
   write_file calls.txt [join $args " "] a
   if {[lindex $args 0] eq [planted COMMAND ""]} {
@@ -34,8 +34,9 @@ proc unknown {args} {
   }
 }
 
-proc answer {object table} {
-  proc $object {method args} "dict get {$table} \$method"
+# Define a `command` that is noted like any other, and then runs `body`.
+proc answer {command body} {
+  proc $command {args} "unknown $command {*}\$args; $body"
 }
 
 # Each cell as its kind, its name, and its pins.
@@ -44,55 +45,51 @@ foreach {_ kind name pins} [regexp -all -inline -line {^(\w+) (\w+) \((\..*)\);}
   lappend netlist $kind $name [lmap {_ pin} [regexp -all -inline {\.(\w+)\(} $pins] {set pin}]
 }
 
-namespace eval sta {
-  proc time_sta_ui {seconds} {return $seconds}
+proc with_output_to_variable {name command} {
+  uplevel [list set $name [eval $command]]
 }
-namespace eval ord {
-  proc get_db_block {} {return block}
-}
-proc sta::max_slew_violation_count {} {return 0}
-answer pin {vertices vertex}
-answer vertex {path_iterator paths}
-answer paths {has_next 1 next path finish {}}
-answer path {arrival 0}
-answer block {getDbUnitsPerMicron 1000 getInsts {cell cell} getDieArea die}
-answer cell {getMaster master}
-answer master {getName gate getWidth 2000 getHeight 3000}
-answer die {dx 10000 dy 20000}
 
-proc all_registers {args} {
+answer detailed_placement {}
+answer all_registers {
   lrepeat [expr {[regexp -all -line {\.CLK\(.*\.D\(} [read_file synthesised.v]] - [planted UNCLOCKED 0]}] pin
 }
-proc worst_slack {kind} {
-  if {$kind eq "-max"} {
-    return [planted SETUP 0]
+proc report_arrival {args} {
+  return "(aclk ^) r 0.0000:0.0000 f ---:---\n(aclk v) r ---:--- f 1.5000:1.5000\n"
+}
+answer report_worst_slack {
+  if {"-max" in $args} {
+    return "worst slack max [planted SETUP 0]\n"
   }
-  expr {$::corner eq [planted HOLD ""] ? -0.02 : 0.02}
+  return "worst slack min [expr {$::corner eq [planted HOLD ""] ? -0.02 : 0.02}]\n"
 }
-proc check_antennas {args} {planted ANTENNAS 0}
-proc detailed_route_num_drvs {} {planted VIOLATIONS 0}
-proc design_is_routed {} {planted IS_ROUTED 1}
-proc global_route {args} {puts "Total  900  300  33.33%  0 /  0 / [planted OVERFLOW 0]"}
-
-proc write_db {path} {write_file $path ""}
-proc write_spef {path} {write_file $path ""}
-proc estimate_parasitics {kind {option ""} {path estimated.spef}} {
-  unknown estimate_parasitics $kind
-  write_file $path ""
+answer report_check_types {
+  set count [expr {$::corner eq [planted SLEW ""] ? 2 : 0}]
+  write_file [lindex $args end] [string repeat "c1/A 2.51 2.80 -0.29 (VIOLATED)\n" $count]
 }
-proc write_verilog {args} {file copy -force synthesised.v layout.v}
+answer check_antennas {planted ANTENNAS 0}
+answer design_is_routed {planted IS_ROUTED 1}
+answer global_route {puts "Total  900  300  33.33%  0 /  0 / [planted OVERFLOW 0]"}
+answer detailed_route {
+  write_file violations.txt [string repeat "violation type: Short\n" [planted VIOLATIONS 0]]
+}
 
-proc report_activity_annotation {} {
+foreach command {write_db write_spef write_abstract_lef write_sdc write_timing_model write_cdl} {
+  answer $command {write_file [lindex $args end] ""}
+}
+answer estimate_parasitics {write_file estimated.spef ""}
+answer write_verilog {file copy -force synthesised.v [lindex $args end]}
+
+answer report_activity_annotation {
   puts "saif [expr {[regexp -all {\(TC } [read_file activity.saif]] - [planted UNANNOTATED 0]}]"
 }
-proc report_power {args} {
+answer report_power {
   foreach {group watts} {Sequential 1e-3 Combinational 2e-3 Clock 3e-3 Total 6e-3} {
     write_file power.txt "$group 0 0 0 $watts 10.0%" a
   }
 }
 
 # A clock gate has no delay, and any other cell 20 ps.
-proc write_sdf {args} {
+answer write_sdf {
   set lines {"(TIMESCALE 1ps)"}
   foreach {kind name pins} $::netlist {
     set delay [expr {"GCLK" in $pins ? 0 : [planted DELAY 20]}]
@@ -108,12 +105,13 @@ proc write_sdf {args} {
 }
 
 # The cells lie in one column.
-proc write_def {path} {
-  set lines {"DESIGN tmesh ;" "UNITS DISTANCE MICRONS 1000 ;" "COMPONENTS 0 ;"}
+answer write_def {
+  set lines {"DESIGN tmesh ;" "UNITS DISTANCE MICRONS 1000 ;" "DIEAREA ( 0 0 ) ( 10000 20000 ) ;"}
+  lappend lines "COMPONENTS 0 ;"
   foreach {kind name pins} $::netlist {
     lappend lines "- $name $kind + PLACED ( 0 [incr y 3780] ) N ;"
   }
-  write_file $path [join [list {*}$lines "END COMPONENTS" "END DESIGN"] \n]
+  write_file layout.def [join [list {*}$lines "END COMPONENTS" "END DESIGN"] \n]
 }
 
 source [lindex $argv end]

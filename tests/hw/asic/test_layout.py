@@ -1,33 +1,25 @@
-"""`tmesh layout`. A stand-in runs its scripts in Tcl; only the long tests need OpenROAD."""
+"""`tmesh layout`. A stand-in runs its scripts in Tcl; test_real_layout.py has OpenROAD."""
 
 import dataclasses
 import json
-import os
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.hw.asic.stand_ins import (
+    BLOCK,
+    ODD_NAME,
+    list_run_stages,
+    list_unknown_words,
+    put_stand_in_on_path,
+)
 from tmesh.cli import main
 from tmesh.support.locks import hold_lock
 from tmesh_hw.asic.flow.processes import PROCESSES
 
 pytestmark = [pytest.mark.usefixtures("pdk"), pytest.mark.slow]
-
-BLOCK = "complex-multiplier width=3"
-NAME = 'a [folder] with $odd "signs"'
-
-
-def put_stand_in_on_path(folder, monkeypatch):
-    pytest.importorskip("klayout", reason="`make layout` installs klayout")
-    if not shutil.which("tclsh"):
-        pytest.skip("tclsh is not on PATH")
-    (folder / "openroad").symlink_to(Path(__file__).with_name("openroad_stand_in.tcl"))
-    monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
-    (folder / NAME).symlink_to(os.environ["PDK_ROOT"])
-    monkeypatch.setenv("PDK_ROOT", str(folder / NAME))
 
 
 @pytest.fixture(scope="module")
@@ -44,18 +36,21 @@ def finished(pdk, tmp_path_factory):
 def folder(finished, tmp_path, monkeypatch):
     """A copy of that folder, with the stand-in on the PATH."""
     put_stand_in_on_path(tmp_path, monkeypatch)
-    return shutil.copytree(finished, tmp_path / "again" / NAME)
+    return shutil.copytree(finished, tmp_path / "again" / ODD_NAME)
 
 
-def list_run_stages(capsys):
-    return re.findall(r"^(\S+): done in", capsys.readouterr().out, re.MULTILINE)
+def read_calls(folder):
+    return [line.split() for line in (folder / "calls.txt").read_text().splitlines()]
 
 
 def test_a_layout_has_its_files_and_a_report_of_what_the_tools_said(finished):
     import klayout.db
 
     report = json.loads((finished / "report.json").read_text())
-    assert (report["cells"], report["cell_um2"], report["die_um2"]) == (2, 12, 200)
+    # The stand-in keeps the cells of the synthesis, whose areas come from the Liberty file.
+    synthesised = json.loads((finished / "synthesis.json").read_text())
+    assert (report["cells"], report["die_um2"]) == (synthesised["cells"], 200)
+    assert report["cell_um2"] == pytest.approx(synthesised["cell_um2"], rel=0.01)
     assert report["corners"].keys() == {"typical", "slow", "fast"}
     assert report["operation_ns"] == pytest.approx(3.334)  # one product in each cycle of 300 MHz
     assert report["operation_nj"]["total"] == pytest.approx(6e-3 * 3.334)
@@ -68,6 +63,41 @@ def test_a_layout_has_its_files_and_a_report_of_what_the_tools_said(finished):
     transistors = layout.cell("sg13g2_dfrbpq_1").shapes(layout.layer(5, 0))  # their polysilicon
     assert layout.top_cell().name == "tmesh"
     assert transistors.size() > 5
+
+
+def test_only_a_routed_layout_has_the_views_of_a_macro(folder):
+    views = {"layout.gds", "layout.lef", "layout-powered.v"}
+    views.update(f"layout-{corner}.lib" for corner in ("typical", "slow", "fast"))
+    assert views <= {path.name for path in folder.iterdir()}
+    assert main(["layout", BLOCK, f"--folder={folder}", "--until=global"]) == 0
+    assert not views & {path.name for path in folder.iterdir()}
+
+
+def test_only_the_option_puts_the_margins_into_each_constrained_stage(folder):
+    plain = (folder / "calls.txt").read_text()
+    assert "uncertainty" not in plain
+    assert "derate" not in plain
+    assert "set_input_delay -clock outside 0.33333 " in plain
+
+    (folder / "calls.txt").unlink()
+    assert main(["layout", BLOCK, f"--folder={folder}", "--margins", "--mhz=250"]) == 0
+    stages = (folder / "calls.txt").read_text().split("read_liberty")
+    constrained = [stage for stage in stages if "create_clock" in stage]
+    assert len(constrained) > 10
+    for stage in constrained:
+        assert "set_clock_uncertainty 0.25 " in stage
+        assert "set_timing_derate -early 0.95\nset_timing_derate -late 1.05\n" in stage
+        assert "set_input_delay -clock outside 0.8 " in stage
+        assert "set_output_delay -clock outside 0.8 " in stage
+    assert list_unknown_words(read_calls(folder)) == []
+    assert not json.loads((folder / "report.json").read_text())["is_signed_off"]
+
+
+def test_a_slow_edge_fails_no_layout_without_margins(folder, monkeypatch):
+    monkeypatch.setenv("FAULT_SLEW", "slow")
+    (folder / "timing-slow.done").unlink()
+    assert main(["layout", BLOCK, f"--folder={folder}"]) == 0
+    assert "| max-slew violations at the worst corner | 2 |" in (folder / "report.md").read_text()
 
 
 @pytest.mark.parametrize("name", PROCESSES)
@@ -84,6 +114,7 @@ def test_the_scripts_name_only_cells_and_layers_that_the_process_has(name, folde
     named.update(re.findall(r"-site (\w+)", calls))
     assert len(named) > 15
     assert named <= known
+    assert list_unknown_words(read_calls(folder)) == []
     libraries = set(re.findall(r"read_liberty (.*)", calls))
     assert libraries == {str(process.find_liberty(corner)) for corner in process.corners}
 
@@ -108,7 +139,9 @@ def test_only_a_large_block_gets_more_room_and_new_buffers(
     assert main(["layout", BLOCK, "--process=asap7", "--until=global", f"--folder={folder}"]) == 0
     stages, calls = list_run_stages(capsys), (folder / "calls.txt").read_text()
     repairs = stages[stages.index("clock") + 1 : stages.index("hold-slow")]
-    assert repairs == (["repeaters", "rebuffer"] if is_large else ["setup"])
+    assert repairs == (["repeaters"] if is_large else ["setup"])
+    assert ("-timing_driven" in calls) == is_large
+    assert list_unknown_words(read_calls(folder)) == []
     assert f"initialize_floorplan -utilization {utilisation} " in calls
     assert f"set_routing_layers -signal M2-M{top_layer} " in calls
     described = set(re.findall(r"set_layer_rc -layer (\w+)", calls))
@@ -129,6 +162,7 @@ def test_no_repair_sees_a_clock_tree_without_its_wires(finished):
     [
         ("HOLD", "fast", "timing-fast", [], "hold at the fast corner: the slack is -20.0 ps"),
         ("SETUP", "-1", "timing-typical", ["--mhz=300"], "230.8 MHz, where 300 are asked for"),
+        ("SLEW", "slow", "timing-slow", ["--margins"], "slew at the slow corner: 2 pins exceed"),
         ("UNCLOCKED", "3", "timing-fast", [], "clock: it reaches"),
         ("VIOLATIONS", "2", "detail", [], "the router's rules: 2 violations"),
         ("ANTENNAS", "1", "detail", [], "antennas: 1 violations"),
@@ -188,6 +222,9 @@ def test_another_clock_or_block_repeats_the_stages_that_it_changes(folder, capsy
         ([BLOCK, "--process=sky130"], "'asap7'"),
         ([BLOCK, "--until=place"], "'global'"),
         ([BLOCK, "--mhz=nan"], "mhz must lie between"),
+        ([BLOCK, "--process=asap7", "--margins"], "ASAP7 has no foundry"),
+        ([BLOCK, "--process=asap7", "--rule-check"], "ASAP7 has no foundry"),
+        ([BLOCK, "--until=global", "--rule-check"], "needs a routed layout"),
         ([BLOCK], "openroad is not on the PATH: get it from https://"),
     ],
 )
@@ -210,30 +247,3 @@ def test_a_busy_folder_or_a_missing_process_is_refused(folder, monkeypatch, caps
     assert main(["layout", BLOCK, f"--folder={folder}"]) == 2
     assert "set PDK_ROOT to a checkout" in capsys.readouterr().err
     assert (folder / "report.md").exists()
-
-
-#: Delays the clock of one register, after the repair of hold times.
-LATE_CLOCK = """
-read_liberty {liberty}
-read_db hold-typical.odb
-set pin [lindex [get_pins queues_*/CLK] 0]
-for {{set count 0}} {{$count < 12}} {{incr count}} {{
-  insert_buffer -buffer_cell sg13g2_buf_1 -load_pins $pin -buffer_name late -net_name late
-}}
-detailed_placement
-write_db hold-typical.odb
-"""
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not shutil.which("openroad"), reason="openroad is not on PATH")
-def test_openroad_lays_out_a_block_and_finds_a_late_clock(tmp_path, capsys):
-    command = ["layout", BLOCK, "--mhz=200", "--until=global", f"--folder={tmp_path}"]
-    assert main(command) == 0
-    (tmp_path / "plant.tcl").write_text(
-        LATE_CLOCK.format(liberty=PROCESSES["sg13g2"].find_liberty())
-    )
-    subprocess.run(["openroad", "-no_init", "-exit", "plant.tcl"], cwd=tmp_path, check=True)
-    (tmp_path / "global.done").unlink()
-    assert main(command) == 1
-    assert "hold at the typical corner: the slack is -" in capsys.readouterr().err

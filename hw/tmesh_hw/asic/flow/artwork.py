@@ -14,7 +14,6 @@ from scipy.spatial import KDTree
 from tmesh.support.errors import ToolError
 from tmesh.support.figures import write
 from tmesh_hw.asic.flow.processes import Process
-from tmesh_hw.asic.flow.synthesis import UNITS
 from tmesh_hw.export import TOP
 
 #: KLayout's modes for the shapes of a cell: those of its LEF file, or those of its GDS file.
@@ -23,7 +22,17 @@ _FROM_LEF, _FROM_GDS = 1, 2
 #: The key of the property in which an instance has its name.
 _NAME = 1
 
-_UNIT_COLOURS = "#4477aa", "#ee6677", "#228833", "#ccbb44", "#66ccee", "#aa3377"
+#: The title and the colour of each unit. A step's partial trace ends in the first registers of its
+#: normalisation, so the picture cannot tell the two apart.
+_UNIT_STYLES = {
+    "kronecker": ("Kronecker product", "#4477aa"),
+    "mac": ("unitary MAC", "#ee6677"),
+    "partial_trace": ("partial trace", "#228833"),
+    "normalise": ("partial trace, normalised", "#228833"),
+    "operator": ("stored unitary", "#ccbb44"),
+    "queues": ("queues", "#66ccee"),
+    "other": ("other", "#bbbbbb"),
+}
 _METAL_COLOURS = {2: "#4477aa", 3: "#ee6677", 4: "#228833", 5: "#ccbb44"}
 
 #: The side of the magnified square, in rows of cells.
@@ -37,7 +46,9 @@ def write_gds(source: Path, target: Path, process: Process) -> None:
     for cell in map(layout.cell, top.called_cells()):
         if cell.is_empty():
             raise ToolError(f"{process.gds} has no shapes for {cell.name}")
-    top.write(str(target))
+    options = klayout.db.SaveLayoutOptions()
+    options.gds2_write_timestamps = False  # the same layout gives the same bytes
+    top.write(str(target), options)
 
 
 def draw_layout(source: Path, target: Path, process: Process, title: str, is_routed: bool) -> None:
@@ -85,18 +96,17 @@ def _draw_cells(axes: Axes, layout: Any) -> float:
         if name and not name.startswith("FILLER"):  # a via has no name
             box = instance.dbbox(outline)
             boxes.append((box.left, box.bottom, box.right, box.top))
-            unit = name.rpartition("_")[0]
-            units.append(UNITS.index(unit) if unit in UNITS else -1)
+            units.append(name.rpartition("_")[0])
     corners = np.array(boxes)[:, [[0, 1], [2, 1], [2, 3], [0, 3]]]
     centres = corners.mean(axis=1)
-    is_register = np.array(units) >= 0
+    is_register = np.isin(units, list(_UNIT_STYLES))
     _, nearest = KDTree(centres[is_register]).query(centres)
-    numbers = np.array(units)[is_register][nearest]
-    colours = np.array(_UNIT_COLOURS)[numbers].tolist()
+    nearest_units = np.array(units)[is_register][nearest].tolist()
+    colours = [_UNIT_STYLES[unit][1] for unit in nearest_units]
     axes.add_collection(PolyCollection(list(corners), facecolors=colours, linewidths=0))
     die = layout.cell(TOP).dbbox()
     axes.set(xlim=(die.left, die.right), ylim=(die.bottom, die.top))
-    _add_legend(axes, {UNITS[n].replace("_", " "): _UNIT_COLOURS[n] for n in np.unique(numbers)})
+    _add_legend(axes, dict(style for unit, style in _UNIT_STYLES.items() if unit in nearest_units))
     return float(np.ptp(corners[0, :, 1]))
 
 
@@ -122,5 +132,5 @@ def _draw_wires(axes: Axes, layout: Any, window: Any) -> None:
 def _add_legend(axes: Axes, colours: dict[str, str]) -> None:
     handles = [Patch(color=colour, label=label) for label, colour in colours.items()]
     axes.legend(
-        handles=handles, loc="lower center", bbox_to_anchor=(0.5, 1), ncols=4, frameon=False
+        handles=handles, loc="lower center", bbox_to_anchor=(0.5, 1), ncols=3, frameon=False
     )

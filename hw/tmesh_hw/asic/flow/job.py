@@ -20,13 +20,16 @@ class LayoutJob:
     """The layout of a `block` of ``tmesh verilog``, in a `process`, up to the stage `until`.
 
     The typical corner must meet a clock of `mhz`. With None, the layout aims at the process's
-    default, and may miss that.
+    default, and may miss that. With `margins`, all timing has the foundry's margins. With
+    `rule_check`, the foundry's rule decks judge the GDS.
     """
 
     block: str
     process: str = "sg13g2"
     until: str = "detail"
     mhz: float | None = None
+    margins: bool = False
+    rule_check: bool = False
 
     def __post_init__(self) -> None:
         checks.choice("process", self.process, list(PROCESSES))
@@ -34,6 +37,14 @@ class LayoutJob:
         if self.mhz is not None and not _SLOWEST <= self.mhz <= _FASTEST:
             raise InvalidInput(
                 f"mhz must lie between {_SLOWEST} and {_FASTEST:,}, not {self.mhz:g}"
+            )
+        if (self.margins or self.rule_check) and not self.technology.gds:
+            raise InvalidInput(
+                f"{self.technology.title} has no foundry, and thus neither margins nor a rule check"
+            )
+        if self.rule_check and self.until != "detail":
+            raise InvalidInput(
+                f"the rule check needs a routed layout, but this one ends at {self.until!r}"
             )
 
     @property
@@ -46,9 +57,16 @@ class LayoutJob:
         """The nanoseconds of the clock that the layout aims at."""
         return 1000 / (self.mhz or self.technology.default_mhz)
 
+    @property
+    def port_share(self) -> float:
+        """The input and the output delay, as a share of the period. IHP's margins double it."""
+        return 0.2 if self.margins else 0.1
+
     def name_folder(self, root: Path = Path("build/layout")) -> Path:
-        """Return the default folder, which differs by block, process and last stage."""
+        """Return the default folder, which differs by block, process, margins and last stage."""
         words = [*re.findall(r"\w+", self.block), self.process]
+        if self.margins:
+            words.append("margins")
         if self.until != "detail":
             words.append(self.until)
         return root / "-".join(words)

@@ -24,9 +24,19 @@ _PROGRESS = {
 }
 _ERROR = re.compile(r"^(?:\[ERROR .*|Error: .*)", re.MULTILINE)
 
+#: The year and the quarter of the oldest release that has all commands of the scripts.
+_OLDEST = 26, 2
+_SOURCE = "get the tag 26Q3 from https://github.com/The-OpenROAD-Project/OpenROAD"
+
+#: Builds without the quarterly tags count their commits since v2.0. This is the count of `_OLDEST`.
+_OLDEST_COUNT = 30_773
+
 
 def find_version() -> str:
-    """Return the version of the OpenROAD on the PATH. Raises `ToolError` if there is none."""
+    """Return the version of the OpenROAD on the PATH.
+
+    Raises `ToolError` if there is none, or if it is too old for the scripts.
+    """
     if not shutil.which("openroad"):
         raise ToolError(
             "openroad is not on the PATH: get it from https://github.com/The-OpenROAD-Project/OpenROAD"
@@ -35,7 +45,18 @@ def find_version() -> str:
     if done.returncode:
         reason = " ".join(done.stderr.split()) or f"status {done.returncode}"
         raise ToolError(f"openroad does not start: {reason}")
-    return done.stdout.strip()
+    version = " ".join(done.stdout.split())
+    if _is_too_old(version):
+        raise ToolError(f"OpenROAD {version} is older than {_OLDEST[0]}Q{_OLDEST[1]}: {_SOURCE}")
+    return version
+
+
+def _is_too_old(version: str) -> bool:
+    """Tell whether a `version` is older than `_OLDEST`. A commit's bare hash tells no age."""
+    if quarter := re.search(r"\b(\d\d)Q(\d)", version):
+        return (int(quarter[1]), int(quarter[2])) < _OLDEST
+    commits = re.search(r"\bv?2\.0-(\d+)", version)
+    return commits is not None and int(commits[1]) < _OLDEST_COUNT
 
 
 def compose_script(names: Sequence[str], settings: Mapping[str, Setting]) -> str:

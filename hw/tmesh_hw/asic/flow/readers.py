@@ -18,6 +18,9 @@ _INTERCONNECT = re.compile(r"\(INTERCONNECT \S+ (\S+) (.*)\)")
 _ARC = re.compile(r"\(IOPATH (?:\(\w+ )?(\w+)\)? (\w+) \(([^()]*)\)(?: \(([^()]*)\))?")
 _HOLD = re.compile(r"\(HOLD .*?edge (\w+)\).* \(([-\d.:]+)\)\)")
 
+_MACRO_SIZE = re.compile(r"^MACRO (\w+).*?SIZE +([\d.]+) +BY +([\d.]+)", re.MULTILINE | re.DOTALL)
+_DIE = re.compile(r"MICRONS (\d+) ;\s*DIEAREA \( 0 0 \) \( (\d+) (\d+) \)")
+
 
 class Delays(NamedTuple):
     """The delays of a layout in whole picoseconds. A pin is named ``CELL/PIN``.
@@ -71,6 +74,21 @@ def read_delays(path: Path) -> Delays:
             hold = convert(triple)
             delays.holds[f"{cell}/{pin}"] = min(hold, delays.holds.get(f"{cell}/{pin}", hold))
     return delays
+
+
+def read_cell_areas(lef: Path) -> dict[str, float]:
+    """Return the µm² of each type of cell in a LEF file. A Liberty file may lack the taps."""
+    sizes = _MACRO_SIZE.findall(lef.read_text(encoding="utf-8"))
+    return {kind: float(width) * float(height) for kind, width, height in sizes}
+
+
+def read_die_area(path: Path) -> float:
+    """Return the µm² of the die in a DEF file."""
+    die = _DIE.search(path.read_text(encoding="utf-8"))
+    if not die:
+        raise ToolError(f"{path} has no die")
+    units, width, height = map(int, die.groups())
+    return width * height / units**2
 
 
 def read_figures(path: Path, *keys: str) -> list[float]:

@@ -6,12 +6,14 @@
                                                   │                 │
                         export, timing, simulation, power, artwork ←┘
 
-A large block has the stages repeaters and rebuffer instead of setup.
+A routed layout then gets the views of a hard macro, and on request the foundry's DRC and LVS.
+A large block has the stage repeaters instead of setup. The foundry's margins add the stages slews,
+first-hold, resize and last-setup.
 """
 
+import functools
 import hashlib
 import json
-import math
 from collections.abc import Callable, Sequence
 from importlib.metadata import version
 from pathlib import Path
@@ -21,20 +23,23 @@ from tmesh.support.extras import require_package
 from tmesh.support.files import check_writable, write_text
 from tmesh.support.locks import lock_file
 from tmesh_hw import catalogue
-from tmesh_hw.asic.flow import openroad, synthesis
-from tmesh_hw.asic.flow.bench import LayoutBench, PortTiming
-from tmesh_hw.asic.flow.delay_simulator import DelaySimulator
+from tmesh_hw.asic.flow import openroad, rule_check, synthesis
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
 from tmesh_hw.asic.flow.progress import StageRunner
-from tmesh_hw.asic.flow.readers import read_delays, read_figures, read_netlist
-from tmesh_hw.asic.flow.summary import LayoutReport, read_report, read_timing
+from tmesh_hw.asic.flow.readers import read_figures
+from tmesh_hw.asic.flow.simulation import simulate_layout
+from tmesh_hw.asic.flow.summary import LayoutReport, read_report
 from tmesh_hw.asic.flow.traffic import draw_traffic
 from tmesh_hw.asic.library import read_cells
 from tmesh_hw.export import Packets
 from tmesh_hw.ip.block import wrap_in_packets
 
-#: The files that a user takes from a folder. None of an earlier job may stay beside a new report.
-_PRODUCTS = "layout.def", "layout.v", "layout.sdf", "layout.gds", "layout.png"
+#: The files that a user takes from a folder: those of a placed layout, of a routed one, and of the
+#: foundry's checks. No layout of an earlier job may stay beside a new report.
+_OF_PLACED = "layout.def", "layout.v", "layout.sdf", "layout.png"
+_OF_ROUTED = "layout.lef", "layout-powered.v"
+_OF_DRC = "drc.json", "drc.lyrdb"
+_OF_LVS = "lvs.json", "lvs.lvsdb"
 _REPORTS = "report.md", "report.json"
 
 
@@ -42,7 +47,8 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     """Run the stages of `job` that are not up to date in `folder`, and write and return its report.
 
     `show` gets the lines of progress. A failed check raises nothing: the report lists it. Raises
-    `ToolError` without OpenROAD, and `NotSupported` without the process's files or KLayout.
+    `ToolError` without a program that the job needs, and `NotSupported` without the process's
+    files or KLayout's Python package.
     """
     block = catalogue.block(job.block)
     if hasattr(block, "has_result"):
@@ -51,6 +57,7 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     job.technology.list_files()
     if job.until != "synthesis":
         require_package("klayout", "layout", "a layout's picture")
+    klayout = _find_rule_checker(job) if job.rule_check else ()
     check_writable(folder / "lock")
     with (folder / "lock").open("a") as lock:
         try:
@@ -59,11 +66,21 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
             raise ToolError(f"{folder}: another layout is running in this folder") from None
         for name in _REPORTS:
             (folder / name).unlink(missing_ok=True)
-        _Flow(job, wrap_in_packets(block), folder, show).run(tool)
+        _Flow(job, wrap_in_packets(block), folder, show).run(tool, klayout)
         report = read_report(job, folder, tool)
         write_text(folder / "report.json", report.format_json())
         write_text(folder / "report.md", report.format_markdown())
     return report
+
+
+def _find_rule_checker(job: LayoutJob) -> rule_check.Version:
+    """Return KLayout's version. A missing deck raises now, and not after hours of routing."""
+    klayout = rule_check.find_klayout()
+    job.technology.find_file(rule_check.DRC_RUNNER)
+    if klayout >= rule_check.OLDEST_FOR_ALL:
+        job.technology.find_file(rule_check.LVS_RUNNER)
+        job.technology.find_file(rule_check.SCHEMATICS)
+    return klayout
 
 
 def _read_code(*modules: str) -> str:
@@ -86,8 +103,8 @@ class _Flow:
         self._stages = StageRunner(folder, show)
         self._database = ""
 
-    def run(self, tool: str) -> None:
-        """Run all stages with the version `tool` of OpenROAD."""
+    def run(self, tool: str, klayout: rule_check.Version) -> None:
+        """Run all stages with the version `tool` of OpenROAD, and the checks that `klayout` can."""
         self._discard_unmade_products()
         files = hashlib.sha256(b"".join(map(Path.read_bytes, self._process.list_files())))
         self._synthesise(files.hexdigest())
@@ -96,29 +113,16 @@ class _Flow:
         if self._job.until == "synthesis":
             self._time_corners(wires="")
             return
-        repairs = ["repeaters", "rebuffer"] if self._is_large else ["setup"]
-        for script in "place", "clock", *repairs:
-            self._change_layout(script)
-        for corner in reversed(list(self._process.corners)):
-            self._change_layout("hold", corner=corner, name=f"hold-{corner}")
-        wires = "estimated.spef"
-        self._change_layout("global", [wires, "global.log"])
-        if self._job.until == "detail":
-            wires = "extracted.spef"
-            self._change_layout("detail", ["detail.json"])
-            self._change_layout("extract", [wires, "extract.json"])
-        self._run_script("export", ["layout.def", "layout.v", "size.json"])
+        wires = self._place_and_route()
+        self._run_script("export", ["layout.def", "layout.v"])
         self._time_corners(wires)
-        traffic = draw_traffic(self._packets)
-        outputs = "simulation.json", "activity.saif"
-        code = _read_code("bench", "delay_simulator", "readers")
-        self._stages.run("simulation", repr(traffic) + code, outputs, self._simulate)
-        if json.loads((self._folder / outputs[0]).read_bytes())["cycles"]:
-            self._run_script("power", ["power.txt", "power.log"], wires=wires)
-        outputs_of_artwork = ["layout.png", *["layout.gds"] * self._has_gds]
-        self._stages.run(
-            "artwork", self._job.block + _read_code("artwork"), outputs_of_artwork, self._draw
-        )
+        self._simulate(wires)
+        if self._job.until == "detail":
+            self._write_views(wires)
+        outputs = ["layout.png", *["layout.gds"] * self._has_gds]
+        self._stages.run("artwork", self._job.block + _read_code("artwork"), outputs, self._draw)
+        if self._job.rule_check:
+            self._check_rules(klayout)
 
     @property
     def _has_gds(self) -> bool:
@@ -130,9 +134,18 @@ class _Flow:
         return cells > self._process.large_cells
 
     def _discard_unmade_products(self) -> None:
-        for name in _PRODUCTS:
-            if self._job.until == "synthesis" or (name == "layout.gds" and not self._has_gds):
-                (self._folder / name).unlink(missing_ok=True)
+        unmade = [] if self._has_gds else ["layout.gds"]
+        for corner in "typical", "slow", "fast":
+            if corner not in self._process.corners:
+                unmade += [f"layout-{corner}.lib", f"layout-{corner}.sdc"]
+            elif self._job.until != "detail":
+                unmade.append(f"layout-{corner}.lib")
+        if self._job.until != "detail":
+            unmade += _OF_ROUTED
+        if self._job.until == "synthesis":
+            unmade += _OF_PLACED
+        for name in unmade:
+            (self._folder / name).unlink(missing_ok=True)
 
     def _synthesise(self, library_digest: str) -> None:
         self._show("elaborating the block ...")
@@ -153,6 +166,28 @@ class _Flow:
         inputs = repr((self._process.slow_cells, library_digest, version("pyosys"))) + code + rtlil
         self._stages.run("synthesis", inputs, ["synthesised.v", "synthesis.json"], work)
 
+    def _place_and_route(self) -> str:
+        """Run the stages that change the layout. Return the file with its wires."""
+        self._change_layout("place")
+        self._change_layout("clock")
+        if self._job.margins:
+            self._change_layout("slews", corner="slow")
+        self._change_layout("repeaters" if self._is_large else "setup")
+        if self._job.margins:
+            # The clock's uncertainty makes most paths too short, so the two repairs take turns.
+            self._change_layout("hold", corner="fast", name="first-hold")
+            self._change_layout("resize")
+        for corner in reversed(list(self._process.corners)):
+            self._change_layout("hold", corner=corner, name=f"hold-{corner}")
+        if self._job.margins:
+            self._change_layout("last_setup", name="last-setup")
+        self._change_layout("global", ["estimated.spef", "global.log"])
+        if self._job.until == "global":
+            return "estimated.spef"
+        self._change_layout("detail", ["detail.json"])
+        self._change_layout("extract", ["extracted.spef", "extract.json"])
+        return "extracted.spef"
+
     def _change_layout(
         self, script: str, outputs: Sequence[str] = (), corner: str = "typical", name: str = ""
     ) -> None:
@@ -163,7 +198,7 @@ class _Flow:
 
     def _time_corners(self, wires: str) -> None:
         for corner in self._process.corners:
-            outputs = [f"timing-{corner}.json"]
+            outputs = [f"timing-{corner}.json", f"layout-{corner}.sdc"]
             if wires and corner == "typical":
                 outputs.append("layout.sdf")
             self._run_script("timing", outputs, corner, f"timing-{corner}", wires=wires)
@@ -174,7 +209,7 @@ class _Flow:
         outputs: Sequence[str],
         corner: str = "typical",
         name: str = "",
-        **further_settings: str,
+        **further_settings: openroad.Setting,
     ) -> None:
         """Run a `script` of OpenROAD at one `corner`, as the stage `name`."""
         name = name or script
@@ -185,10 +220,13 @@ class _Flow:
             "lefs": [process.find_file(pattern) for pattern in process.lefs],
             "rules": process.find_file(process.extraction_rules),
             "period": round(self._job.period / process.unit, 4),
+            "port_share": self._job.port_share,
             "input": self._database,
             **further_settings,
         }
         overrides = [f"{process.name}_large"] if self._is_large else []
+        if self._job.margins:
+            overrides.append(f"{process.name}_margins")
         text = openroad.compose_script(["common", process.name, *overrides, script], settings)
 
         def work() -> None:
@@ -201,27 +239,39 @@ class _Flow:
         commands = (line for line in text.splitlines() if not line.lstrip().startswith("#"))
         self._stages.run(name, "\n".join(commands), outputs, work)
 
-    def _simulate(self) -> None:
-        """Simulate the typical corner at the highest clock that its timing allows."""
-        netlist = read_netlist(self._folder / "layout.v")
-        library = read_cells(self._process.find_liberty())
-        simulator = DelaySimulator(netlist, library, read_delays(self._folder / "layout.sdf"))
-        timing = read_timing(self._job, self._folder, "typical")
-        period = math.ceil(1000 * timing.period)
-        ports = PortTiming(period, round(1000 * timing.latency), round(100 * self._job.period))
-        bench = LayoutBench(simulator, netlist, ports)
+    def _simulate(self, wires: str) -> None:
         traffic = draw_traffic(self._packets)
-        outcome = bench.exchange(traffic)
-        bench.write_activity(outcome, self._folder / "activity.saif")
-        figures = {
-            "beats": len(traffic.expected),
-            "right_beats": outcome.right_beats,
-            "operations": traffic.operations,
-            "cycles": outcome.cycles,
-            "period_ps": period,
-            "pins": sum(len(cell.pins) for cell in netlist.cells.values()),
-        }
-        write_text(self._folder / "simulation.json", json.dumps(figures))
+        inputs = repr(traffic) + _read_code("simulation", "bench", "delay_simulator", "readers")
+        work = functools.partial(simulate_layout, self._job, traffic, self._folder)
+        self._stages.run("simulation", inputs, ["simulation.json", "activity.saif"], work)
+        (cycles,) = read_figures(self._folder / "simulation.json", "cycles")
+        if cycles:
+            self._run_script("power", ["power.txt", "power.log"], wires=wires)
+
+    def _write_views(self, wires: str) -> None:
+        self._run_script("macro", _OF_ROUTED)
+        for corner in self._process.corners:
+            outputs = [f"layout-{corner}.lib"]
+            self._run_script("model", outputs, corner, f"model-{corner}", wires=wires)
+
+    def _check_rules(self, klayout: rule_check.Version) -> None:
+        """Run the foundry's checks. They take long, so only their own inputs make them repeat."""
+        gds = (self._folder / "layout.gds").read_bytes()
+        runner = self._process.find_file(rule_check.DRC_RUNNER)
+        self._stages.start_over(gds + rule_check.read_decks(runner))
+        work = functools.partial(rule_check.run_drc, runner, self._folder, klayout)
+        self._stages.run("drc", repr(klayout), _OF_DRC, work)
+        if klayout < rule_check.OLDEST_FOR_ALL:
+            for name in _OF_LVS:
+                (self._folder / name).unlink(missing_ok=True)
+            return
+        schematics = self._process.find_file(rule_check.SCHEMATICS)
+        runner = self._process.find_file(rule_check.LVS_RUNNER)
+        netlists = (self._folder / "layout-powered.v").read_bytes() + schematics.read_bytes()
+        self._stages.start_over(gds + netlists + rule_check.read_decks(runner))
+        self._run_script("schematic", ["layout.cdl"], schematics=schematics)
+        work = functools.partial(rule_check.run_lvs, runner, schematics, self._folder)
+        self._stages.run("lvs", repr(klayout), _OF_LVS, work)
 
     def _draw(self) -> None:
         from tmesh_hw.asic.flow.artwork import draw_layout, write_gds

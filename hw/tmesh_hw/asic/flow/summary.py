@@ -1,14 +1,31 @@
 """The report of a layout: its figures, and the verdict of each check."""
 
 import dataclasses
+import itertools
 import json
+import math
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.support.errors import ToolError
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
-from tmesh_hw.asic.flow.readers import count_annotated_pins, read_figures, read_overflow, read_power
+from tmesh_hw.asic.flow.readers import (
+    count_annotated_pins,
+    read_cell_areas,
+    read_die_area,
+    read_figures,
+    read_netlist,
+    read_overflow,
+    read_power,
+)
+from tmesh_hw.asic.flow.rule_check import (
+    OLDEST_FOR_ALL,
+    RuleFindings,
+    RuleViolation,
+    format_version,
+    read_findings,
+)
 
 #: What each last stage leaves out.
 _LIMITS = {
@@ -16,6 +33,11 @@ _LIMITS = {
     "global": "The wires are estimated, and no rule of the router is checked.",
     "detail": "A foundry's own rule check has not run.",
 }
+
+_LVS = "IHP's LVS"
+
+#: The places that the report for people lists for each violated rule.
+_LISTED_PLACES = 5
 
 
 @dataclasses.dataclass(frozen=True)
@@ -56,6 +78,8 @@ class LayoutReport:
     `operation_ns` is the time between two operations at the typical corner's highest clock.
     `operation_nj` has an operation's energy there: of the registers, the logic and the clock tree,
     and their total. Both are missing without a simulation, as `die_um2` is without a placement.
+    `violations` are those of the foundry's rules. `omissions` has each check of the foundry that
+    did not run, with the reason.
     """
 
     job: LayoutJob
@@ -68,6 +92,14 @@ class LayoutReport:
     die_um2: float | None = None
     operation_ns: float | None = None
     operation_nj: dict[str, float] | None = None
+    violations: list[RuleViolation] = dataclasses.field(default_factory=list)
+    omissions: dict[str, str] = dataclasses.field(default_factory=dict)
+
+    @property
+    def is_signed_off(self) -> bool:
+        """Whether the layout has IHP's margins, and has passed all checks of a block."""
+        has_all_checks = self.job.rule_check and _LVS not in self.omissions
+        return self.job.margins and has_all_checks and not self.failures
 
     @property
     def failures(self) -> list[str]:
@@ -76,8 +108,12 @@ class LayoutReport:
 
     def format_json(self) -> str:
         """Return the report for programs."""
-        checks = [check._asdict() for check in self.checks]
-        return json.dumps(dataclasses.asdict(self) | {"checks": checks}, indent=2) + "\n"
+        entries = dataclasses.asdict(self) | {
+            "checks": [check._asdict() for check in self.checks],
+            "violations": [violation._asdict() for violation in self.violations],
+            "is_signed_off": self.is_signed_off,
+        }
+        return json.dumps(entries, indent=2) + "\n"
 
     def format_markdown(self) -> str:
         """Return the report for people."""
@@ -89,7 +125,12 @@ class LayoutReport:
         yield f"OpenROAD {self.openroad} aimed at {1000 / job.period:,.0f} MHz."
         if job.mhz is None:
             yield "No clock was required, so the setup times only give each corner's highest clock."
-        yield _LIMITS[job.until]
+        yield "All times have IHP's margins." if job.margins else "The times have no margins."
+        if not job.rule_check:
+            yield _LIMITS[job.until]
+        if self.is_signed_off:
+            slowest = min(corner.mhz for corner in self.corners.values())
+            yield f"**The block is signed off.** All corners work up to {int(slowest):,} MHz."
         yield "\n| figure | value |\n|---|--:|"
         yield f"| cells | {self.cells:,} |"
         yield f"| registers among them | {self.registers:,} |"
@@ -107,6 +148,19 @@ class LayoutReport:
         yield "\n| check | finding | verdict |\n|---|---|---|"
         for subject, finding, has_passed in self.checks:
             yield f"| {subject} | {finding} | {'passed' if has_passed else '**FAILED**'} |"
+        for subject, reason in self.omissions.items():
+            yield f"| {subject} | {reason} | not run |"
+        if self.violations:
+            yield from _tabulate_violations(self.violations)
+
+
+def _tabulate_violations(violations: list[RuleViolation]) -> Iterator[str]:
+    yield "\nreport.json lists each violation, and KLayout's marker browser opens drc.lyrdb."
+    yield "\n| rule | meaning | violations | first places |\n|---|---|--:|---|"
+    for rule, group in itertools.groupby(violations, lambda violation: violation.rule):
+        members = list(group)
+        places = "; ".join(member.describe_place() for member in members[:_LISTED_PLACES])
+        yield f"| {rule} | {members[0].description} | {len(members):,} | {places} |"
 
 
 def read_timing(job: LayoutJob, folder: Path, corner: str) -> CornerTiming:
@@ -131,7 +185,8 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
     if job.until == "synthesis":
         return report
 
-    cells, area, die = read_figures(folder / "size.json", "cells", "cell_um2", "die_um2")
+    areas = read_cell_areas(job.technology.find_file(job.technology.lefs[1]))
+    cell_areas = [areas[cell.kind] for cell in read_netlist(folder / "layout.v").cells.values()]
     keys = "beats", "right_beats", "operations", "cycles", "period_ps"
     beats, right, operations, cycles, period = read_figures(folder / "simulation.json", *keys)
     simulation = LayoutCheck(
@@ -139,8 +194,14 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
     )
     checks = [*checks, *_check_wires(job, folder), simulation]
     report = dataclasses.replace(
-        report, cells=int(cells), cell_um2=area, die_um2=die, checks=checks
+        report,
+        cells=len(cell_areas),
+        cell_um2=math.fsum(cell_areas),
+        die_um2=read_die_area(folder / "layout.def"),
+        checks=checks,
     )
+    if job.rule_check:
+        report = _add_rule_findings(report, read_findings(folder))
     if not simulation.has_passed:
         return report
     # OpenROAD guesses the activity of a pin whose name it does not find, without a warning.
@@ -150,6 +211,26 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
     time = cycles / operations * period / 1000
     energies = {part: watts * time for part, watts in read_power(folder / "power.txt").items()}
     return dataclasses.replace(report, operation_ns=time, operation_nj=energies)
+
+
+def _add_rule_findings(report: LayoutReport, findings: RuleFindings) -> LayoutReport:
+    violations = findings.violations
+    finding = f"{len(violations):,} violations in KLayout {findings.klayout}"
+    if violations:
+        finding += f", such as {violations[0].rule} at {violations[0].describe_place()}"
+    omissions = {"IHP's density rules": "they hold for a whole chip, after its metal fill"}
+    if findings.matches_netlist is None:
+        checks = [LayoutCheck("IHP's DRC", finding, not violations)]
+        reason = f"KLayout {format_version(OLDEST_FOR_ALL)} or later is needed"
+        omissions |= {"IHP's antenna rules": reason, _LVS: reason}
+    else:
+        verdict = "matches" if findings.matches_netlist else "does not match"
+        checks = [
+            LayoutCheck("IHP's DRC and antenna rules", finding, not violations),
+            LayoutCheck(_LVS, f"the GDS {verdict} the netlist", findings.matches_netlist),
+        ]
+    checks = [*report.checks, *checks]
+    return dataclasses.replace(report, checks=checks, violations=violations, omissions=omissions)
 
 
 def _check_timing(
@@ -168,6 +249,9 @@ def _check_timing(
         for name, corner in corners.items():
             finding = f"the slack is {1000 * corner.hold_slack:,.1f} ps"
             yield LayoutCheck(f"hold at the {name} corner", finding, corner.hold_slack >= 0)
+            if job.margins:
+                finding = f"{corner.slow_edges:,} pins exceed the library's limit"
+                yield LayoutCheck(f"slew at the {name} corner", finding, not corner.slow_edges)
 
 
 def _check_wires(job: LayoutJob, folder: Path) -> Iterator[LayoutCheck]:

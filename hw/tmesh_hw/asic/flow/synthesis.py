@@ -36,7 +36,8 @@ MAPPING_SCRIPT = "+strash;&get,-n;&nf;&put;topo;buffer,-p,-N,10;upsize;dnsize"
 FEWEST_GATED = 16
 
 #: The parts of a block that a picture tells apart. Each register's name starts with one of them.
-UNITS = "kronecker", "mac", "partial_trace", "normalise", "queues", "other"
+UNITS = "kronecker", "mac", "partial_trace", "normalise", "queues", "other", "operator"
+_OPERATOR = re.compile(r"\bblock\.(u_stage|i_u__payload|earlier_rows|stored)")
 _QUEUES = re.compile(r"\b(into|into_u|out_of|results|notes)\b")
 
 
@@ -66,4 +67,6 @@ def _name_unit(path: str) -> str:
     """Return the one of `UNITS` that holds the register with this `path` in the source."""
     if _QUEUES.search(path):
         return "queues"
+    if _OPERATOR.search(path):
+        return "operator"
     return next((unit for unit in UNITS if re.search(rf"\.{unit}\d?\.", path)), "other")

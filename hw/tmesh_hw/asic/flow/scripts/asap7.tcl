@@ -3,7 +3,9 @@
 set time_unit ps
 set site asap7sc7p5t
 set utilisation 55
+set density 0.7
 set core_margin 1.08
+set placement_options {}
 set pin_layers {-hor_layers M4 -ver_layers M5}
 set signal_layers M2-M7
 set clock_layers M4-M7
@@ -12,6 +14,7 @@ set track_reserve 0.25
 set lowest_track_reserve 0.5
 
 set port_driver BUFx2_ASAP7_75t_R
+set port_slew 20
 set port_load 1
 set clock_buffer BUFx8_ASAP7_75t_R
 set cluster_diameter 12

@@ -4,6 +4,10 @@
 # cells therefore lie further apart, and the router also gets the two highest layers.
 
 set utilisation 35
+set density 0.5
+# Synthesis knows no positions, so its trees of buffers cross a large block several times. This
+# placement rebuilds them from the positions of their loads.
+set placement_options {-timing_driven -keep_resize_below_overflow 0.3}
 set signal_layers M2-M9
 set clock_layers M4-M9
 

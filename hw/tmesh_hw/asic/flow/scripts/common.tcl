@@ -4,7 +4,10 @@
 #   corner, liberty   the corner's name and its Liberty file
 #   lefs, rules       the LEF files, and the rules for extraction
 #   period            the clock's period, in the Liberty file's unit of time
+#   port_share        the input and the output delay, as a share of the period
 #   input, output     the database that the stage reads, and the one that it writes
+#
+# The scripts use only commands that the manuals of OpenROAD 26Q3 and its OpenSTA list.
 
 read_liberty $liberty
 
@@ -14,9 +17,15 @@ proc show_progress {text} {
   flush stdout
 }
 
+# Return the worst slack: of the setup times for -max, and of the hold times for -min.
+proc find_slack {kind} {
+  with_output_to_variable text [list report_worst_slack $kind -digits 6]
+  return [lindex $text end]
+}
+
 proc show_slacks {what} {
-  set setup [format %.4g [worst_slack -max]]
-  set hold [format %.4g [worst_slack -min]]
+  set setup [format %.4g [find_slack -max]]
+  set hold [format %.4g [find_slack -min]]
   show_progress "$what: the slack is $setup $::time_unit for setup, and $hold $::time_unit for hold"
 }
 
@@ -31,6 +40,13 @@ proc write_figures {path figures} {
   close $file
 }
 
+proc count_in_file {path phrase} {
+  set file [open $path]
+  set count [regexp -all $phrase [read $file]]
+  close $file
+  return $count
+}
+
 proc read_netlist {} {
   foreach lef $::lefs {
     read_lef $lef
@@ -39,27 +55,32 @@ proc read_netlist {} {
   link_design tmesh
 }
 
-# The ports lead to registers outside, on the clock `outside`. The input and the output delay are a
-# tenth of the period. A `stretch` lengthens the period, but not these delays.
+# A foundry's margins replace these two procedures.
+proc add_margins {} {}
+proc add_early_cells {} {}
+
+# The ports lead to registers outside, on the clock `outside`. A `stretch` lengthens the period, but
+# not the input and the output delay.
 proc constrain_design {{stretch 1}} {
   create_clock -name aclk -period [expr {$::period * $stretch}] [get_ports aclk]
   create_clock -name outside -period [expr {$::period * $stretch}]
-  set_input_delay -clock outside [expr {$::period / 10.0}] [all_inputs -no_clocks]
-  set_output_delay -clock outside [expr {$::period / 10.0}] [all_outputs]
+  set_input_delay -clock outside [expr {$::period * $::port_share}] [all_inputs -no_clocks]
+  set_output_delay -clock outside [expr {$::period * $::port_share}] [all_outputs]
   set_driving_cell -lib_cell $::port_driver [all_inputs -no_clocks]
   set_load $::port_load [all_outputs]
   set_dont_use $::unused_cells
+  add_margins
 }
 
-# Return the time at which the clock rises at each register. A register without a clock has none.
+# Return the time at which the clock rises at each register, between the early and the late one.
+# A register without a clock has none.
 proc list_clock_arrivals {} {
   set arrivals {}
   foreach pin [all_registers -edge_triggered -clock_pins] {
-    set paths [[lindex [$pin vertices] 0] path_iterator rise max]
-    if {[$paths has_next]} {
-      lappend arrivals [sta::time_sta_ui [[$paths next] arrival]]
+    with_output_to_variable text [list report_arrival -digits 4 $pin]
+    if {[regexp {r +([0-9.]+): *([0-9.]+)} $text _ early late]} {
+      lappend arrivals [expr {($early + $late) / 2}]
     }
-    $paths finish
   }
   return $arrivals
 }
@@ -67,7 +88,7 @@ proc list_clock_arrivals {} {
 # Time the real clock tree, and give the registers outside its mean latency. Return that latency.
 proc propagate_clock {} {
   set_propagated_clock aclk
-  worst_slack -max
+  find_slack -max
   set arrivals [list_clock_arrivals]
   set latency [expr {[tcl::mathop::+ {*}$arrivals] / [llength $arrivals]}]
   set_clock_latency -source $latency outside
@@ -84,6 +105,13 @@ proc estimate_placed_wires {} {
 # The router's search for pin access takes many times as long wherever two cells touch.
 proc pad_cells {} {
   set_placement_padding -global -right 1
+}
+
+# Move new cells to free sites. Builds after 26Q3 have another default legaliser, which would move
+# thousands of cells for a few new ones.
+proc legalise_cells {} {
+  set has_choice [string match *-use_diamond_legalizer* [info body detailed_placement]]
+  detailed_placement {*}[expr {$has_choice ? "-use_diamond_legalizer" : ""}]
 }
 
 # Leave a part of each layer's tracks free, and more on the two lowest, which reach the pins.

@@ -16,5 +16,5 @@ if {$diode ne ""} {
     route_in_detail
   }
 }
-write_figures detail.json [dict create violations [detailed_route_num_drvs]]
+write_figures detail.json [dict create violations [count_in_file violations.txt "violation type"]]
 write_db $output

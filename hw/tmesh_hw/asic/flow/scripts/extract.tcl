@@ -1,4 +1,4 @@
-# Check the routed layout, extract its wires, and fill the gaps between its cells.
+# Check the routed layout, fill the gaps between its cells, and extract its wires.
 
 read_db $input
 choose_layers
@@ -7,14 +7,14 @@ set figures [dict create is_routed [design_is_routed]]
 if {$diode ne ""} {
   dict set figures antennas [check_antennas -report_file antennas.txt]
 }
-set_extraction_rules_file $rules
-extract_parasitics
-write_spef extracted.spef
-
 filler_placement $fillers
 check_placement
 global_connect
 check_power_grid -net VDD
 check_power_grid -net VSS
 write_figures extract.json $figures
+# The extraction rewrites each wire, and drops the patches that give short ones their least area.
 write_db $output
+
+extract_parasitics -ext_model_file $rules
+write_spef extracted.spef

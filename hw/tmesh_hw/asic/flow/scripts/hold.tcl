@@ -1,12 +1,17 @@
 # Delay the paths that are too short at one corner. The margin covers the error of estimated wires.
 
 read_db $input
-# The slow corner misses the clock anyway, and that must not stop the repair.
-constrain_design [expr {$corner eq "slow" ? 2 : 1}]
+# Each corner's period is scaled by its cells' speed, so the setup slacks resemble the typical ones.
+constrain_design [dict get {fast 0.7 typical 1 slow 1.5} $corner]
 describe_wires
 pad_cells
 
 estimate_placed_wires
+# The first pass spares the long paths that share cells with short ones. The second has no choice.
+repair_timing -hold -hold_margin $hold_margin -setup_margin [expr {$period * 0.06}] \
+  -max_buffer_percent 50
+show_slacks "after the first pass"
 repair_timing -hold -hold_margin $hold_margin -allow_setup_violations -max_buffer_percent 50
-detailed_placement -use_diamond_legalizer
+show_slacks "after the second pass"
+legalise_cells
 write_db $output

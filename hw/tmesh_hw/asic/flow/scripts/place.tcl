@@ -15,12 +15,12 @@ define_power_grid
 pdngen
 
 # The first placement tells where the pins should lie.
-set density [expr {($utilisation + 15) / 100.0}]
 global_placement -density $density -skip_io
 place_pins {*}$pin_layers
 show_progress "the pins are placed"
 buffer_ports
-global_placement -density $density -pad_right 1
+add_early_cells
+global_placement -density $density -pad_right 1 {*}$placement_options
 foreach tie $ties {
   repair_tie_fanout $tie
 }

@@ -8,5 +8,5 @@ pad_cells
 
 estimate_placed_wires
 repair_design -max_wire_length 60 -slew_margin 60 -verbose
-detailed_placement -use_diamond_legalizer
+legalise_cells
 write_db $output

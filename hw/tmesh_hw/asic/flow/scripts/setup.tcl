@@ -14,6 +14,5 @@ foreach moves {sizeup,buffer buffer,split,sizeup} {
   repair_timing -setup -setup_margin [expr {$period * 0.06}] -sequence $moves -skip_last_gasp
   show_slacks "after $moves"
 }
-# The default legaliser would move thousands of cells for a few new ones.
-detailed_placement -use_diamond_legalizer
+legalise_cells
 write_db $output

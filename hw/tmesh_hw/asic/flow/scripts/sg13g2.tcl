@@ -1,10 +1,12 @@
-# IHP's SG13G2: five thin layers of metal for signals, and two thick ones for power.
+# IHP's SG13G2: five thin layers of metal for signals, and a thick one for power.
 
 set time_unit ns
 set site CoreSite
 # After placement, each register gets a tie cell, and many get a buffer for their hold time.
 set utilisation 45
+set density 0.6
 set core_margin 7.56
+set placement_options {}
 set pin_layers {-hor_layers Metal3 -ver_layers Metal2}
 set signal_layers Metal2-Metal5
 set clock_layers Metal2-Metal5
@@ -13,6 +15,7 @@ set track_reserve 0.1
 set lowest_track_reserve 0.5
 
 set port_driver sg13g2_buf_4
+set port_slew 0.15
 set port_load 0.006
 set clock_buffer sg13g2_buf_8
 set cluster_diameter 120
@@ -33,13 +36,12 @@ proc add_tracks {} {
 # Each cell has its own taps.
 proc add_taps {} {}
 
+# TopMetal2 stays free, so that a parent's stripes can cross the block and reach its power pins.
 proc define_power_grid {} {
-  define_pdn_grid -name grid -pins TopMetal2
+  define_pdn_grid -name grid -pins TopMetal1
   add_pdn_stripe -layer Metal1 -width 0.44 -followpins
   add_pdn_stripe -layer TopMetal1 -width 2.2 -pitch 75.6 -offset 13.6
-  add_pdn_stripe -layer TopMetal2 -width 2.2 -pitch 75.6 -offset 13.6
   add_pdn_connect -layers {Metal1 TopMetal1}
-  add_pdn_connect -layers {TopMetal1 TopMetal2}
 }
 
 # The kΩ and pF of a µm of wire, until the wires can be extracted.
@@ -47,5 +49,7 @@ proc describe_wires {} {
   foreach layer {Metal1 Metal2 Metal3 Metal4 Metal5} {
     set_layer_rc -layer $layer -resistance 5e-4 -capacitance 1.6e-4
   }
-  set_wire_rc -resistance 2e-3 -capacitance 1.6e-4
+  # A signal's resistance includes its vias. They matter little in the clock's long wires.
+  set_wire_rc -signal -resistance 2e-3 -capacitance 1.6e-4
+  set_wire_rc -clock -resistance 6e-4 -capacitance 1.6e-4
 }

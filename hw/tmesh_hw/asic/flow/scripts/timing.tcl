@@ -3,7 +3,7 @@
 if {$wires eq ""} {
   read_netlist
   constrain_design
-  worst_slack -max
+  find_slack -max
   set latency 0
 } else {
   read_db $input
@@ -13,14 +13,16 @@ if {$wires eq ""} {
   set latency [propagate_clock]
 }
 
+report_check_types -max_slew -violators > slews-$corner.txt
 write_figures timing-$corner.json [dict create \
-  setup [worst_slack -max] \
-  hold [worst_slack -min] \
+  setup [find_slack -max] \
+  hold [find_slack -min] \
   latency $latency \
   clocked_registers [llength [list_clock_arrivals]] \
-  slow_edges [sta::max_slew_violation_count]]
+  slow_edges [count_in_file slews-$corner.txt VIOLATED]]
 report_checks -path_delay min_max -fields {fanout capacitance slew} -format full_clock_expanded \
   -digits 3 > timing-$corner.txt
+write_sdc -no_timestamp layout-$corner.sdc
 if {$wires ne "" && $corner eq "typical"} {
   write_sdf -digits 3 -no_timestamp layout.sdf
 }
