@@ -132,15 +132,27 @@ def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
     assert importers == COMPARE_OWNERS
 
 
-@pytest.mark.parametrize(
-    "table", ["tmesh.support.plugs", "tmesh.support.older", "tmesh_hw.plugs", "tmesh_hw.older"]
-)
-def test_a_table_loads_each_of_its_names_and_no_other(table) -> None:
+#: The modules that import names at their first use.
+LAZY = [name for name, path in MODULES.items() if b"= load_on_demand(" in path.read_bytes()]
+
+
+def test_the_tables_to_the_application_and_legacy_are_lazy() -> None:
+    tables = {"tmesh.support.plugs", "tmesh.support.older", "tmesh_hw.plugs", "tmesh_hw.older"}
+    assert {"tmesh", *tables} <= set(LAZY)
+
+
+@pytest.mark.parametrize("table", LAZY)
+def test_a_table_loads_the_names_that_type_checkers_see_and_no_other(table) -> None:
     module, tree = importlib.import_module(table), ast.parse(MODULES[table].read_bytes())
-    for node in tree.body[-1].body:
+    (typed,) = (node.body for node in tree.body if isinstance(node, ast.If))
+    names = set()
+    for node in typed:
+        source = importlib.import_module(node.module)
         for alias in node.names:
-            source = importlib.import_module(node.module)
-            assert getattr(module, alias.asname or alias.name) is getattr(source, alias.name)
+            names.add(name := alias.asname or alias.name)
+            assert getattr(module, name) is getattr(source, alias.name)
+    members = " ".join(module._SOURCES.values()).split()
+    assert sorted(member.partition("=")[0] for member in members) == sorted(names)
     assert not hasattr(module, "nothing")
 
 

@@ -5,7 +5,7 @@
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh_hw.legacy.matrix.kronecker import Kronecker
@@ -21,4 +21,18 @@ if TYPE_CHECKING:
     from tmesh_hw.legacy.sweeps import SweepUnit
     from tmesh_hw.legacy.sweeps.engine_wiring import SweepWiring
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh_hw.legacy.matrix.kronecker": "Kronecker",
+        "tmesh_hw.legacy.matrix.operator_mac": "OperatorMac",
+        "tmesh_hw.legacy.matrix.partial_trace": "PartialTrace",
+        "tmesh_hw.legacy.microcode": "MicrocodedEngine",
+        "tmesh_hw.legacy.resident": "distance",
+        "tmesh_hw.legacy.resident.engine_wiring": "StateWiring",
+        "tmesh_hw.legacy.ring.lane": "RingLane build_lanes",
+        "tmesh_hw.legacy.ring.schedule": "Schedule",
+        "tmesh_hw.legacy.rounds": "Auditor",
+        "tmesh_hw.legacy.rounds.engine_wiring": "RoundWiring",
+        "tmesh_hw.legacy.sweeps": "SweepUnit",
+        "tmesh_hw.legacy.sweeps.engine_wiring": "SweepWiring",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)

@@ -5,7 +5,7 @@
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh_hw.geometry.folded_datapath import FoldedDatapath
@@ -13,4 +13,10 @@ if TYPE_CHECKING:
     from tmesh_hw.poses.geometry_port import GeometryPort
     from tmesh_hw.poses.record_reader import list_commands
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh_hw.geometry.folded_datapath": "FoldedDatapath",
+        "tmesh_hw.geometry.link_datapath": "LinkDatapath",
+        "tmesh_hw.poses.geometry_port": "GeometryPort",
+        "tmesh_hw.poses.record_reader": "list_commands",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)

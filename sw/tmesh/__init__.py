@@ -8,7 +8,7 @@ import importlib.util
 from typing import TYPE_CHECKING
 
 from tmesh.support.importer import serve_old_paths
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
@@ -89,11 +89,29 @@ __all__ = [
     "run",
 ]
 
-_load_name = import_on_demand(__name__)
+_SOURCES = {
+    "tmesh.core.config": "CoreConfig",
+    "tmesh.core.devices": "Device DeviceInfo open_device",
+    "tmesh.core.devices.front_door": "TensorEngine open_core",
+    "tmesh.core.numeric.states": "bloch density",
+    "tmesh.core.tensor.joint.gates": "plan_interference",
+    "tmesh.fusion": (
+        "Attitude Choice Direction Drift Evidence Frames Fused Map Point Sensor Sightings Trail "
+        "TrailMap Transaction find_frames fuse"
+    ),
+    "tmesh.legacy.rounds.swarm.result": "Result",
+    "tmesh.node.client": "Client",
+    "tmesh.node.gluing": "glue",
+    "tmesh.node.ledger.merging": "merge",
+    "tmesh.node.node": "Node",
+    "tmesh.simulation.swarm": "Scenario run",
+    "tmesh.support.errors": "InvalidInput LinkError NotSupported TMeshError ToleranceExceeded",
+}
+_load_name = load_on_demand(__name__, _SOURCES)
 
 
 def __getattr__(name: str) -> object:
-    """Import a public name, a room or an old module on first use (PEP 562)."""
+    """Import a public name, a package or an old module on first use (PEP 562)."""
     if name in __all__:
         globals()[name] = _load_name(name)
         return globals()[name]

@@ -10,7 +10,7 @@ blocks of earlier releases, and load from `tmesh_hw.legacy`.
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 from .core import Core, core_layouts
 from .entrywise_kronecker import EntrywiseKronecker
@@ -21,7 +21,8 @@ from .two_body_datapath import TwoBodyDatapath
 if TYPE_CHECKING:
     from tmesh_hw.older import Kronecker, OperatorMac, PartialTrace
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {"tmesh_hw.older": "Kronecker OperatorMac PartialTrace"}
+    __getattr__ = load_on_demand(__name__, _SOURCES)
 
 
 __all__ = [

@@ -11,7 +11,7 @@ import typer
 from tmesh.cli.entry import Interrupted
 from tmesh.cli.outputs import check_files
 from tmesh.support.files import write_text
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 from tmesh.support.text import escape_controls, format_json
 
 if TYPE_CHECKING:
@@ -20,7 +20,12 @@ if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
     from tmesh.simulation.swarm import Scenario
 else:
-    __getattr__ = import_on_demand(__name__)  # most commands print without Rich
+    _SOURCES = {
+        "tmesh.cli.consoles": "console notes",
+        "tmesh.core.config": "CoreConfig",
+        "tmesh.simulation.swarm": "Scenario",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)  # most commands print without Rich
 
 #: The remedy for a board with an older engine.
 NEW_BITSTREAM = "load the bitstream of `tmesh bitstream ulx3s-25f-tensor` or ecpix5-tensor"

@@ -17,14 +17,19 @@ from tmesh.formats.evidence.questions import (
     read_questions,
 )
 from tmesh.formats.surveys.edges import EdgeList, EdgeOptions, read_edges
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.poses.logs.files import read_trails
     from tmesh.poses.logs.log import TrailLog
     from tmesh.poses.replay import read_log
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh.poses.logs.files": "read_trails",
+        "tmesh.poses.logs.log": "TrailLog",
+        "tmesh.poses.replay": "read_log",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)
 
 
 __all__ = [

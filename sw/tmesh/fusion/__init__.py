@@ -26,7 +26,7 @@ from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
 from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
 from tmesh.fusion.transactions.kind import Ruling, Transaction
 from tmesh.fusion.value import Value
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.poses.evidence import Evidence
@@ -36,7 +36,15 @@ if TYPE_CHECKING:
     from tmesh.poses.trails.messages.drift import Drift
     from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh.poses.evidence": "Evidence",
+        "tmesh.poses.maps.atlas": "Map",
+        "tmesh.poses.maps.sightings": "Sensor Sightings",
+        "tmesh.poses.trails.frontend.trail": "Trail",
+        "tmesh.poses.trails.messages.drift": "Drift",
+        "tmesh.poses.trails.messages.encoded_map": "Reason TrailMap",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)
 
 
 __all__ = [

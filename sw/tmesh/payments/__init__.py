@@ -21,7 +21,7 @@ formats.
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.fusion.blocks.agenda import SignedTransfer
@@ -31,7 +31,15 @@ if TYPE_CHECKING:
     from tmesh.payments.state import TransferResult
     from tmesh.payments.transfers import Coin, Output, Transfer
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh.fusion.blocks.agenda": "SignedTransfer",
+        "tmesh.payments.account": "HistoryRow",
+        "tmesh.payments.receipts": "Receipt",
+        "tmesh.payments.refusals": "Cause MayStillCommit Refused",
+        "tmesh.payments.state": "TransferResult",
+        "tmesh.payments.transfers": "Coin Output Transfer",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)
 
 __all__ = [
     "Cause",

@@ -5,7 +5,7 @@
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.legacy.adapters import adapt_core
@@ -34,4 +34,29 @@ if TYPE_CHECKING:
     from tmesh.legacy.sweeps.unit_model import SweepUnitModel
     from tmesh.legacy.trail_pickles import convert_state
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh.legacy.adapters": "adapt_core",
+        "tmesh.legacy.first_release.library_files": (
+            "describe_library_journal is_of_first_release verify_library_file"
+        ),
+        "tmesh.legacy.first_release.scenario_keys": "translate_keys",
+        "tmesh.legacy.first_release.scenario_members": "find_member",
+        "tmesh.legacy.frames.panels": "list_stage_panels",
+        "tmesh.legacy.frames.protocol": "align_frames",
+        "tmesh.legacy.frames.report": "tell_stages",
+        "tmesh.legacy.resident.client": "ResidentClient",
+        "tmesh.legacy.resident.fractions": "RawObservation=Observation",
+        "tmesh.legacy.resident.opening": "open_store",
+        "tmesh.legacy.resident.store": "Observation StateStore",
+        "tmesh.legacy.resident.unit_model": "ResidentModel",
+        "tmesh.legacy.rounds.certificate": "RoundsCertificate complete_class",
+        "tmesh.legacy.rounds.decision": "Decision split_decision",
+        "tmesh.legacy.rounds.node_protocol": "Rounds",
+        "tmesh.legacy.rounds.rules": "SwarmRules",
+        "tmesh.legacy.rounds.swarm.linear": "linear",
+        "tmesh.legacy.rounds.swarm.protocol": "SimulatedRounds",
+        "tmesh.legacy.sweeps.client": "SweepClient",
+        "tmesh.legacy.sweeps.unit_model": "SweepUnitModel",
+        "tmesh.legacy.trail_pickles": "convert_state",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)

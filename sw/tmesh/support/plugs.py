@@ -5,7 +5,7 @@
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.core.relax.client import RelaxClient
@@ -46,4 +46,33 @@ if TYPE_CHECKING:
     from tmesh.poses.trails.previous import check_previous, track_privately
     from tmesh.poses.trails.sample import record_sample
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {
+        "tmesh.core.relax.client": "RelaxClient",
+        "tmesh.core.relax.commands": "RelaxCall",
+        "tmesh.core.relax.driver": "RelaxDriver",
+        "tmesh.core.relax.golden.relax": "relax_by_golden_model=relax",
+        "tmesh.core.relax.golden.unit": "RelaxModel",
+        "tmesh.core.relax.host": "RelaxHost relax_by_tuned_kernel=run_tuned",
+        "tmesh.core.relax.operands": "check_relax_call=check_call",
+        "tmesh.core.relax.wrappers": "call_relax",
+        "tmesh.poses.logs.pose_graphs": "parse_pose_graph",
+        "tmesh.poses.logs.sightings": "read_maps",
+        "tmesh.poses.maps.atlas": "Map",
+        "tmesh.poses.maps.kind": "MapKind",
+        "tmesh.poses.maps.plain": "describe_atlas describe_map describe_sightings parse_sightings",
+        "tmesh.poses.maps.sample": "sight_sample",
+        "tmesh.poses.maps.sightings": "SENSOR_LIMITS Sensor Sightings",
+        "tmesh.poses.trails.frontend.backlog": "TrailBacklog",
+        "tmesh.poses.trails.frontend.trail": "Trail take_snapshot",
+        "tmesh.poses.trails.kind": "TrailKind",
+        "tmesh.poses.trails.messages.checkpoint": "fork_track mark_private",
+        "tmesh.poses.trails.messages.drift": "Drift",
+        "tmesh.poses.trails.messages.encoded_map": "Reason TrailMap",
+        "tmesh.poses.trails.messages.report": "MAX_TARGETS TrailReport",
+        "tmesh.poses.trails.plain": (
+            "TrailLines describe_chart describe_trail describe_trail_map parse_trail"
+        ),
+        "tmesh.poses.trails.previous": "check_previous track_privately",
+        "tmesh.poses.trails.sample": "record_sample",
+    }
+    __getattr__ = load_on_demand(__name__, _SOURCES)

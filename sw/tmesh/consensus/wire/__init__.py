@@ -2,12 +2,13 @@
 
 from typing import TYPE_CHECKING
 
-from tmesh.support.lazy import import_on_demand
+from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
     from tmesh.consensus.wire.keys import KeySet, Signer
 else:
-    __getattr__ = import_on_demand(__name__)
+    _SOURCES = {"tmesh.consensus.wire.keys": "KeySet Signer"}
+    __getattr__ = load_on_demand(__name__, _SOURCES)
 
 __all__ = ["KeySet", "Signer"]
 
