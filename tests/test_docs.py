@@ -129,7 +129,7 @@ def test_pages_name_only_things_that_exist() -> None:
 
 
 def find_old_paths(text: str) -> list[str]:
-    """List the dotted names and imports in `text` that work only with a deprecation warning."""
+    """List the dotted names and imports in `text` that only the table of old paths serves."""
     names = re.findall(r"\btmesh(?:_hw|_sim)?(?:\.\w+)+", text)
     for module, imported in re.findall(r"from (tmesh[\w.]*) import (.+)", text):
         names += [f"{module}.{name}" for name in re.findall(r"\w+", imported)]

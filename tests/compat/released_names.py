@@ -9,7 +9,6 @@ import importlib
 import io
 import subprocess
 import tarfile
-import warnings
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
@@ -58,5 +57,4 @@ def find_missing(names):
 
 
 if __name__ == "__main__":
-    warnings.simplefilter("ignore")
     print(*find_missing(list_names()), sep="\n")

@@ -11,14 +11,12 @@ from unittest import mock
 import pytest
 
 import tmesh
-from tests.compat.test_surface import run_python
+from tests.compat.test_surface import STRICT, run_python
 from tmesh.consensus.finality import Act, Certificate, ValueCertificate, Vote
 from tmesh.consensus.wire import KeySet
 from tmesh.core.devices import DEVICES
 from tmesh.legacy.rounds.decision import Decision
 from tmesh.node.members import Swarm
-
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 
 def load_pickle(name):
@@ -32,10 +30,11 @@ def load_pickle(name):
         "import tmesh.swarm, tmesh.genesis, tmesh.tables; from tmesh import Node, Scenario",
         "import tmesh.swarm.studies.measures as measures; measures.EPOCHS",
         "from tmesh.node.members import *; RULES, link_key, Swarm",
+        "import tmesh.cli; tmesh.cli.fuse.fuse",
     ],
 )
 def test_a_new_process_imports(program):
-    process = run_python("-c", program)
+    process = run_python(STRICT, "-c", program)
     assert process.returncode == 0, process.stderr
 
 

@@ -9,7 +9,6 @@ import warnings
 import pytest
 
 import tmesh
-from tmesh.support.deprecation import Deprecated
 
 OLD_PATH = "tmesh.fusion.maps.sightings"
 
@@ -26,15 +25,10 @@ LATER_FIELDS = {
 
 
 @pytest.mark.parametrize("load", [pickle.loads, pickle._loads])
-def test_an_old_path_warns_in_a_program_but_not_in_a_pickle(load):
-    name, stored = "Sensor", f"c{OLD_PATH}\nSensor\n.".encode()
+def test_an_old_path_warns_neither_in_a_program_nor_in_a_pickle(load):
     with warnings.catch_warnings(action="error"):
-        assert load(stored) is getattr(tmesh, name)
-        assert [*map(load, [stored])] == [tmesh.Sensor]
-    module = importlib.import_module(OLD_PATH)
-    for look_up in lambda: module.Sensor, lambda: getattr(module, name):
-        with pytest.warns(Deprecated):
-            look_up()
+        assert load(f"c{OLD_PATH}\nSensor\n.".encode()) is tmesh.Sensor
+        assert importlib.import_module(OLD_PATH).Sensor is tmesh.Sensor
 
 
 @pytest.mark.parametrize(("path", "later"), LATER_FIELDS.items())

@@ -1,4 +1,4 @@
-"""Each module and name of each release still loads. Type checkers see the documented ones."""
+"""Each module and name of each release loads without a warning. Documented ones have types."""
 
 import importlib
 import inspect
@@ -10,8 +10,6 @@ from pathlib import Path
 import pytest
 
 from tests.compat.released_names import ROOT, find_missing, list_names
-
-pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 
 #: Inner modules and names whose code is gone. No release exported or documented them.
 REMOVED = set(Path(__file__).with_name("removed_names.txt").read_text(encoding="utf-8").split())

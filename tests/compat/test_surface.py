@@ -7,7 +7,6 @@ import pkgutil
 import re
 import subprocess
 import sys
-import warnings
 from pathlib import Path
 
 import pytest
@@ -15,11 +14,14 @@ import pytest
 import tmesh
 from tests.test_released import ROOT, check_commands, check_make_targets, keeps_name
 from tmesh.simulation.network import Channel, Topology
-from tmesh.support.deprecation import Deprecated
 from tmesh.support.importer import find_moved_module, find_moved_name
 from tmesh.support.old_paths import MOVED, SCRIPTS
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+#: The first release's keys warn. Any other warning fails a test.
+OLD_KEYS = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+
+#: Fails a program for its own deprecations, but not for those inside old libraries (`make lowest`).
+STRICT = "-Werror::DeprecationWarning:__main__"
 
 #: These show today's signature but take the old arguments too. test_calls.py calls each.
 TRANSLATED = {
@@ -90,6 +92,7 @@ def test_the_makefile_reads_every_old_variable(surface):
     assert set(surface["make_variables"]) <= set(re.findall(r"\$\((\w+)\)", makefile))
 
 
+@OLD_KEYS
 def test_settings_take_each_old_key_with_its_old_default(surface):
     defaults = surface["defaults"]
     assert list(defaults) == surface["keys"]["scenario"]
@@ -99,6 +102,7 @@ def test_settings_take_each_old_key_with_its_old_default(surface):
     assert set(surface["keys"]["topology"]) <= set(Topology.model_fields)
 
 
+@OLD_KEYS
 def test_scenarios_take_each_old_adversary(surface):
     for name in surface["adversaries"]:
         assert tmesh.Scenario(faulty=3, adversary=name).faulty == 3
@@ -108,12 +112,11 @@ def test_scenarios_take_each_old_adversary(surface):
 
 
 @pytest.mark.parametrize(("old", "new"), MOVED.items())
-def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
+def test_a_row_leads_to_a_present_place_without_a_warning(old, new):
     if ".ros." in old:  # it needed the extra in its release, too
         pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
     new = ":".join(find_moved_name(*new.split(":"))) if ":" in new else find_moved_module(old)
-    with warnings.catch_warnings(action="error", category=Deprecated):
-        target = pkgutil.resolve_name(new)
+    target = pkgutil.resolve_name(new)
     if ":" not in old:
         names = [name for name, value in vars(target).items() if not inspect.ismodule(value)]
         name = next(
@@ -123,8 +126,7 @@ def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
             assert list(importlib.import_module(old).__path__) == list(target.__path__)
             return
         old, target = f"{old}:{name}", getattr(target, name)
-    with pytest.warns(Deprecated, match=re.escape(old.replace(":", ".")) + " is deprecated: use"):
-        assert pkgutil.resolve_name(old) is target
+    assert pkgutil.resolve_name(old) is target
 
 
 def test_a_moved_package_takes_its_modules_and_unknown_names_stay_errors():
@@ -138,7 +140,7 @@ def test_a_moved_package_takes_its_modules_and_unknown_names_stay_errors():
             pkgutil.resolve_name(f"{module}:nothing")
 
 
-def test_a_new_process_gets_old_names_in_any_order_and_sees_the_warning():
+def test_a_new_process_gets_old_names_in_any_order_without_a_warning():
     Path("old.py").write_text(
         "from tmesh_hw.engine.microcode.instruction import Flow\n"
         "from tmesh.swarm.run import run\n"
@@ -151,9 +153,8 @@ def test_a_new_process_gets_old_names_in_any_order_and_sees_the_warning():
         "print(Link.__name__, sweep.__name__, tmesh.opcodes.Opcode.__name__)\n",
         encoding="utf-8",
     )
-    process = run_python("old.py")
-    assert process.stdout == "Link sweep Opcode\n", process.stderr
-    assert "old.py:4: Deprecated: tmesh.transport.Link is deprecated: use tmesh" in process.stderr
+    process = run_python(STRICT, "old.py")
+    assert (process.stdout, process.stderr) == ("Link sweep Opcode\n", "")
 
 
 @pytest.mark.parametrize("module", SCRIPTS)

@@ -1,4 +1,4 @@
-"""Deprecation warnings for names, keys and flags of earlier releases."""
+"""Deprecation warnings for calls, keys and flags of earlier releases."""
 
 import contextlib
 import sys
@@ -9,19 +9,11 @@ from types import FrameType
 from typing import Any
 
 #: Packages whose frames lie between a user's line and the warning.
-_INTERMEDIATE = {
-    "tmesh",
-    "tmesh_hw",
-    "tmesh_sim",
-    "tmesh_lab",
-    "pydantic",
-    "importlib",
-    "dataclasses",
-}
+_INTERMEDIATE = {"tmesh", "tmesh_hw", "tmesh_sim", "tmesh_lab", "pydantic", "dataclasses"}
 
 
 class Deprecated(DeprecationWarning):
-    """The warning category for a deprecated name, key or flag in a user's program or file.
+    """The warning category for a deprecated call, key or flag in a user's program or file.
 
     The message says what to use instead.
     """
@@ -41,8 +33,7 @@ def warn_deprecated(old: str, advice: str) -> None:
     frame: FrameType | None = sys._getframe()
     level = 1
     while frame and frame.f_globals.get("__name__", "").partition(".")[0] in _INTERMEDIATE:
-        # `warnings` does not count the frames of the import system.
-        level += "importlib._bootstrap" not in frame.f_code.co_filename
+        level += 1
         frame = frame.f_back
     warnings.warn(f"{old} is deprecated: {advice}", Deprecated, level)
 

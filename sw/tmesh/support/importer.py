@@ -2,11 +2,10 @@
 
 `old_paths` lists them. An old module path gives a stand-in, which forwards to the new place. A
 module that still exists but lost a name gets a `__getattr__` (PEP 562). Nothing is loaded before it
-is used, so `import tmesh` stays fast.
+is used, so `import tmesh` stays fast. Old paths give no warning, since pickles contain them too.
 """
 
 import collections
-import dis
 import importlib
 import importlib.util
 import sys
@@ -15,14 +14,10 @@ from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 from typing import Any
 
-from tmesh.support.deprecation import Deprecated, warn_deprecated
-from tmesh.support.old_paths import MOVED, SCRIPTS, SUCCESSORS
+from tmesh.support.old_paths import MOVED, SCRIPTS
 
 #: The modules that have lost a name or a submodule, or that `python -m` ran.
 _WATCHED = {*(old.replace(":", ".").rpartition(".")[0] for old in MOVED), *SCRIPTS}
-
-#: The instructions of ``module.name`` and of imports. From Python 3.12 on, the last is `import *`.
-_LOOKUPS = "LOAD_ATTR", "LOAD_METHOD", "IMPORT_", "CALL_INTRINSIC_1"
 
 
 def serve_old_paths() -> None:
@@ -138,13 +133,13 @@ class _StandIn(ModuleType):
         # The old package's submodule of this name may have moved elsewhere than the package.
         if isinstance(value, ModuleType) and (value is present or _has_submodule(self, name)):
             return _fetch_lost(path, name)
-        return _fetch(f"{path}.{name}", present.__name__, name)
+        return value
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name.startswith("__"):
             super().__setattr__(name, value)
         elif not isinstance(value, _StandIn):  # `import` binds submodules, over equal names too
-            place = self._locate(name)
+            place = _locate(self.__name__, name)
             if hasattr(*place):
                 self.__replaced__[name].append(getattr(*place))
             setattr(*place, value)
@@ -152,19 +147,21 @@ class _StandIn(ModuleType):
     def __delattr__(self, name: str) -> None:
         """Undo the last assignment, which is how `mock.patch` restores a forwarded name."""
         if replaced := self.__replaced__[name]:
-            setattr(*self._locate(name), replaced.pop())
+            setattr(*_locate(self.__name__, name), replaced.pop())
         else:
-            delattr(*self._locate(name))
+            delattr(*_locate(self.__name__, name))
 
     def __dir__(self) -> list[str]:
         return sorted({*self.__all__, *dir(self._import_present())})
 
-    def _locate(self, name: str) -> tuple[ModuleType, str]:
-        module, name = find_moved_name(self.__name__, name)
-        return importlib.import_module(module), name
-
     def _import_present(self) -> ModuleType:
         return importlib.import_module(str(find_moved_module(self.__name__)))
+
+
+def _locate(path: str, name: str) -> tuple[ModuleType, str]:
+    """Import today's module of an old name, and return it with today's name."""
+    module, name = find_moved_name(path, name)
+    return importlib.import_module(module), name
 
 
 def _has_submodule(package: ModuleType, name: str) -> bool:
@@ -176,41 +173,14 @@ def _fetch_lost(path: str, name: str) -> Any:
     """Return a name or a submodule that the module `path` had in an earlier release."""
     old = f"{path}.{name}"
     if _has_row(path, name):
-        return _fetch(old, *find_moved_name(path, name))
+        return getattr(*_locate(path, name))
     if (new := find_moved_module(old)) and _has_submodule(sys.modules[path], name):
-        warn_deprecated(old, f"use {new}")
         module = importlib.import_module(old)
         is_plain = _WATCHED.isdisjoint(_follow_moves(old)[:-1]) and "__path__" not in vars(module)
         return importlib.import_module(new) if is_plain else module
     if path == "tmesh.cli" and _has_submodule(sys.modules[path], name):
         return importlib.import_module(old)  # up to 0.12.0, that package loaded all its commands
     raise AttributeError(f"module {path!r} has no attribute {name!r}")
-
-
-def _fetch(old: str, module: str, name: str) -> Any:
-    # Programs import `Deprecated` to silence these warnings.
-    if name != Deprecated.__name__ and _is_asked_by_source():
-        warn_deprecated(old, f"use {SUCCESSORS.get(module, f'{module}.{name}')}")
-    return getattr(importlib.import_module(module), name)
-
-
-def _is_asked_by_source() -> bool:
-    """Tell whether an import, a dot or `getattr` asks for the old name, rather than a pickle.
-
-    Users cannot correct the paths in a pickle. The unpickler is written in C and has no frame, so
-    only its caller's current instruction tells the two apart.
-    """
-    frame = sys._getframe()
-    while frame.f_globals is globals() and frame.f_back:
-        frame = frame.f_back
-    if dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith(_LOOKUPS):
-        return True
-    if frame.f_globals.get("__name__") == "pickle":  # its twin in Python, which joblib uses
-        return False
-    steps = [step for step in dis.get_instructions(frame.f_code) if step.offset <= frame.f_lasti]
-    # A call starts at the same line and column as the name of its function.
-    starts = [(step.argval, step.positions and step.positions[::2]) for step in steps]
-    return any((function, starts[-1][1]) in starts for function in ("getattr", "hasattr"))
 
 
 def _list_names(path: str, module: ModuleType) -> list[str]:

@@ -495,17 +495,6 @@ def _parse_rows(table: str, separator: str) -> dict[str, str]:
 #: Maps each old import path, `module` or `module:name`, to its successor.
 MOVED = _parse_rows(_MODULES, ".") | _parse_rows(_NAMES, ":")
 
-#: The modules that keep a removed mechanism, each with the successor that its warnings name.
-SUCCESSORS = {
-    "tmesh.legacy.first_release.adversaries": (
-        "a subclass of tmesh.legacy.rounds.adversaries.Byzantine"
-    ),
-    "tmesh.legacy.first_release.arithmetic": "the methods of tmesh_hw.vendor.vendor_of(platform)",
-    "tmesh.legacy.first_release.coin": "tmesh.legacy.rounds.agent.coin, which a leader signs",
-    "tmesh.legacy.first_release.sweep": "tmesh campaign",
-    "tmesh.legacy.rehearsal": "Collapse alone, since no agent rehearses audits any more",
-}
-
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
 SCRIPTS: dict[str, tuple[str, dict[str, str]]] = {
     "tmesh.report.growth": ("measure growth", {}),

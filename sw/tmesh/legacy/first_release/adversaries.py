@@ -1,6 +1,7 @@
 """The first release's Byzantine behaviours and their base class, kept for users' subclasses.
 
-`tmesh.legacy.first_release.adapter` runs such a subclass among today's agents.
+`tmesh.legacy.first_release.adapter` runs such a subclass among today's agents. New behaviours
+subclass `tmesh.legacy.rounds.adversaries.Byzantine`.
 """
 
 import dataclasses

@@ -3,6 +3,8 @@
 One object, shared by all agents, stands in for a protocol with threshold signatures (Cachin,
 Kursawe and Shoup 2000). An agent asks for a round's number after it has sampled its neighbours'
 opinions for that round. The number is revealed once enough agents have asked.
+
+Its successor is `tmesh.legacy.rounds.agent.coin`, which a leader signs.
 """
 
 import hashlib

@@ -1,6 +1,6 @@
 """Keeps the first release's function `sweep` working; it runs one scenario for many seeds.
 
-The function is now implemented with the current simulators.
+It runs on the current simulators. `tmesh campaign` is its successor.
 """
 
 import dataclasses
