@@ -1,10 +1,12 @@
-"""Running an agent of the protocol *sections* on a real node."""
+"""Running an agent of the protocol *sections* on a real node.
 
-import asyncio
+`participation` remembers what became of the node's own evidence, and `number_search` finds a
+resource's next unspent number.
+"""
+
 import contextlib
 import dataclasses
 import logging
-import random
 from collections.abc import (
     AsyncGenerator,
     Callable,
@@ -15,7 +17,7 @@ from collections.abc import (
     Sequence,
 )
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
@@ -31,7 +33,6 @@ from tmesh.consensus.sections import (
     SectionEffect,
     SlotCertificate,
 )
-from tmesh.consensus.sections.effects import has_stood
 from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
@@ -39,10 +40,8 @@ from tmesh.consensus.wire.encoding import octets
 from tmesh.fusion import Value, check_report, encode_evidence
 from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable
 from tmesh.fusion.reports import count_kinds, name_kind
-from tmesh.fusion.section import find_cause, measure_spread
 from tmesh.fusion.transactions.causes import Undecided
-from tmesh.fusion.transactions.kind import Transaction
-from tmesh.fusion.value import get_ruling, respell_name
+from tmesh.fusion.value import respell_name
 from tmesh.node.absences import Absences
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
@@ -55,26 +54,15 @@ from tmesh.node.mesh_host import MeshHost
 from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES, Broadcaster
 from tmesh.node.network.envelope import Subject
 from tmesh.node.network.multicast import Multicast
+from tmesh.node.number_search import NumberSearch
 from tmesh.node.own_frame import OwnFrame, find_mismatch
+from tmesh.node.participation import Participation
 from tmesh.node.storage.archive import Archive
 from tmesh.node.streams.host import StreamHost
 from tmesh.node.warm_up import LazyKernels
 from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
-
-#: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
-REMEMBERED_SLOTS = 1024
-
-#: The spent numbers that a search for the next one skips before other tasks get a turn.
-_SKIPPED_AT_ONCE = 1024
-
-#: The lost races after which that search stops to double its jumps.
-_MAX_RACES = 18
-
-#: The slots with a timely report but no evidence of it, after which that search gives up. Each may
-#: have certified the report, and a liar can keep withholding that evidence.
-_MAX_UNCHECKED = 3
 
 #: The recipient that marks a broadcast frame in the outbox.
 _EVERYONE = -1
@@ -86,21 +74,6 @@ _NOBODY = -1
 DEVICE_PATIENCE = 30.0
 
 _Statement = Callable[[Slot, Evidence | None], list[SectionEffect]]
-
-
-class _Part(NamedTuple):
-    """The node's part in a final slot."""
-
-    #: The report that it signed, if that counted.
-    counted: bytes | None = None
-    #: Whether it saw other members' evidence before the certificate.
-    was_contested: bool = False
-    #: The spread of the reports that it held.
-    spread: tuple[float, ...] = ()
-    #: Its section, if only a fusion can tell whether its timely report counted.
-    unchecked: Collapse | None = None
-    #: Why the reports that it held leave a transaction undecided.
-    cause: Undecided | None = None
 
 
 class SectionsHost(MeshHost):
@@ -117,12 +90,6 @@ class SectionsHost(MeshHost):
         self._lane = CollapseQueue(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
-        self._provisionals: dict[Slot, Provisional] = {}
-        self._parts: dict[Slot, _Part] = {}
-        #: The transactions that callers have stated, for the spelling of their names.
-        self._stated: dict[Slot, Transaction] = {}
-        #: The lowest number that may be unspent, by a resource's slot 0.
-        self._unspent: dict[Slot, int] = {}
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
         self._absences = Absences()
@@ -140,6 +107,12 @@ class SectionsHost(MeshHost):
         if self.ledger is not None:
             self.ledger.attach(self.agent, self._membership)
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
+        self._participation = Participation(
+            self.swarm, self.agent.me, self.beliefs, self._membership, self._collapser
+        )
+        self._numbers = NumberSearch(
+            self.agent, self.archive, self._membership, self._participation
+        )
         services = self._run, self._send_tick, self._own_frame.check_evidence, self._count_tick
         self.streams = StreamHost(home, stack, self._collapser, *services)
 
@@ -156,7 +129,7 @@ class SectionsHost(MeshHost):
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
         self._encode_evidence(evidence)
-        self._note_spelling(slot, evidence)
+        self._participation.note_spelling(slot, evidence)
         if self.archive.is_final(slot):
             return False
         instance = self.agent.instances.get(slot.id)
@@ -167,7 +140,7 @@ class SectionsHost(MeshHost):
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         labels, report = list_labels(evidence), self._encode_evidence(evidence)
-        self._note_spelling(slot, evidence)
+        self._participation.note_spelling(slot, evidence)
         has_opened = False
         with self._news.subscribe(slot) as news:
             while (certificate := self._find_final(slot, labels)) is None:
@@ -178,8 +151,8 @@ class SectionsHost(MeshHost):
         if not isinstance(certificate, ValueCertificate):
             return certificate
         if evidence is not None:
-            await self._check_part(certificate)
-        is_late = evidence is not None and self._parts.get(slot, _Part()).counted != report
+            await self._participation.check_counted(certificate)
+        is_late = evidence is not None and self._participation.get_part(slot).counted != report
         warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive
             certificate = self._own_frame.localise(certificate, evidence)
@@ -191,28 +164,9 @@ class SectionsHost(MeshHost):
             raise InvalidInput(
                 'number: a transaction needs a fixed one, since "next" could commit two rivals'
             )
-        report, first, races = self._encode_evidence(evidence), Slot(resource), 0
-        number = self._unspent.get(first, 0)
-        unchecked = 0
-        while True:
-            slot = Slot(resource, number)
-            number += 1
-            if self.archive.is_final(slot) or self._membership.heritage.find_values(slot):
-                if self._unspent.get(first, 0) == slot.number:
-                    _remember(self._unspent, first, number)
-                if number % _SKIPPED_AT_ONCE == 0:
-                    await asyncio.sleep(0)
-            elif self.agent.find_report(slot) in (None, report):
-                certificate = await self.decide(slot, evidence)
-                part = self._parts.get(slot, _Part())
-                unchecked += part.unchecked is not None
-                if part.counted == report or unchecked == _MAX_UNCHECKED:
-                    return certificate
-                # A member that spends numbers can stay just ahead of this search. From the third
-                # lost race on, the search therefore jumps, ever further and unpredictably.
-                if part.was_contested:
-                    races = min(races + 1, _MAX_RACES)
-                    number += random.randrange(1 << races) // 4
+        report = self._encode_evidence(evidence)
+        decide = partial(self.decide, evidence=evidence)
+        return await self._numbers.decide_next(resource, report, decide)
 
     async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
         with self._news.subscribe(slot) as news:
@@ -225,7 +179,8 @@ class SectionsHost(MeshHost):
                         f"{slot.name!r}: it is not open at this node; call decide first"
                     )
                 if isinstance(event := await news.get(), Provisional):
-                    return dataclasses.replace(event, verdict=self._respell(slot, event.verdict))
+                    verdict = self._participation.respell(slot, event.verdict)
+                    return dataclasses.replace(event, verdict=verdict)
         return certificate
 
     async def amend(self, proposal: Swarm) -> Certificate:
@@ -266,7 +221,7 @@ class SectionsHost(MeshHost):
         }
 
     def get_cause(self, slot: Slot) -> Undecided | None:
-        return self._parts.get(slot, _Part()).cause
+        return self._participation.get_part(slot).cause
 
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
         """Encode evidence as a report. Raises `InvalidInput` if other members would refuse it."""
@@ -274,33 +229,6 @@ class SectionsHost(MeshHost):
         report = encode_evidence(evidence, self.agent.me)
         check_report(report, self.agent.me, len(self.swarm.members))
         return report
-
-    def _note_part(
-        self,
-        certificate: Certificate,
-        reports: Mapping[int, bytes],
-        counted: bool,
-        unchecked: Collapse | None,
-    ) -> None:
-        slot, spread = certificate.slot, tuple[float, ...]()
-        cause = None
-        if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
-            own = reports.get(self.agent.me, b"") if counted else None
-            if isinstance(certificate, ValueCertificate):
-                agents, faults = len(self.swarm.members), certificate.deciders.faults
-                spread = measure_spread(certificate.verdict, reports, agents, faults)
-                cause = find_cause(certificate.verdict, reports, agents, faults)
-            others = reports.keys() - {self.agent.me}
-            _remember(self._parts, slot, _Part(own, bool(others), spread, unchecked, cause))
-
-    async def _check_part(self, certificate: ValueCertificate) -> None:
-        """Fuse the node's section, if the slot ended before it could tell whether it counted."""
-        part = self._parts.get(certificate.slot, _Part())
-        if part.unchecked is None or self._collapser.find_awaited(part.unchecked):
-            return
-        if await self._collapser.fuse_aside(part.unchecked) == certificate.verdict:
-            own = part.unchecked.reports.get(self.agent.me, b"")
-            _remember(self._parts, certificate.slot, part._replace(counted=own, unchecked=None))
 
     def _collect_labels(self, slot: Slot, reports: Mapping[int, bytes]) -> set[str]:
         """Return the labels of a slot's reports, without those that would pad its certificate."""
@@ -487,14 +415,14 @@ class SectionsHost(MeshHost):
                 labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
                 warn_of_case(certificate.slot, labels)
-                self._note_part(labelled, reports, counted, unchecked)
+                self._participation.note_final(labelled, reports, counted, unchecked)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self._state(self.agent.believe, slot, self.beliefs.find(slot)))
             case Asked(slot, reports) if not slot.is_reserved:
                 self._inquiries.publish(Inquiry.of_reports(slot, reports))
             case Provisional(slot):
-                _remember(self._provisionals, slot, effect)
+                self._participation.note_provisional(effect)
                 self._news.publish(effect, slot)
             case Excluded(slot, proof):
                 log.warning("%r: agent %d signed two openings", slot.name, proof.author)
@@ -515,7 +443,9 @@ class SectionsHost(MeshHost):
             verdict = certificate.verdict if isinstance(certificate, ValueCertificate) else None
             counted = verdict is not None and instance.has_counted(verdict)
             unchecked = None if verdict is None else instance.find_unchecked(verdict)
-            self._note_part(certificate, instance.section.reports, counted, unchecked)
+            self._participation.note_final(
+                certificate, instance.section.reports, counted, unchecked
+            )
         self._absences.note_absent(self.agent.count_misses(), self._loop.time())
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
@@ -528,36 +458,10 @@ class SectionsHost(MeshHost):
         certificate = super()._find_final(slot, labels)
         if not isinstance(certificate, ValueCertificate):
             return certificate
-        if provisional := self._provisionals.get(slot):
-            stood = has_stood(provisional, certificate.verdict)
-            certificate = dataclasses.replace(certificate, stood=stood)
-        return self._add_own_fields(certificate)
+        return self._add_own_fields(self._participation.mark_stood(certificate))
 
     def _add_own_fields(self, certificate: ValueCertificate) -> ValueCertificate:
-        part = self._parts.get(certificate.slot, _Part())
-        if part.spread or part.cause:
-            certificate = dataclasses.replace(certificate, spread=part.spread, cause=part.cause)
-        if (
-            verdict := self._respell(certificate.slot, certificate.verdict)
-        ) is not certificate.verdict:
-            certificate = dataclasses.replace(certificate, verdict=verdict)
-        return self._own_frame.localise(certificate)
-
-    def _note_spelling(self, slot: Slot, evidence: Evidence | None) -> None:
-        if isinstance(evidence, Transaction):
-            _remember(self._stated, slot, evidence)
-
-    def _respell(self, slot: Slot, value: Value) -> Value:
-        """Give a transaction's name the Unicode form in which this node's caller has stated it."""
-        if get_ruling(value) is None:
-            return value
-        return respell_name(value, self._stated.get(slot), self.beliefs.find(slot))
-
-
-def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:
-    recent[slot] = fact
-    if len(recent) > REMEMBERED_SLOTS:
-        del recent[next(iter(recent))]
+        return self._own_frame.localise(self._participation.annotate(certificate))
 
 
 class _SlotView(Mapping[bytes, SlotCertificate]):

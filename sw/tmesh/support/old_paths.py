@@ -342,6 +342,7 @@ tmesh.node.node → tmesh.legacy.rounds.host: FAREWELL
 tmesh.node.ros.transforms → tmesh.poses.topics.transforms: MAX_DEPTH MAX_SAMPLES NORM_TOLERANCE
     read_motion read_quaternion read_time
 tmesh.node.ros.tree → tmesh.poses.ros.survey: WIDTH_PER_ERROR
+tmesh.node.sections_host → tmesh.node.participation: REMEMBERED_SLOTS
 tmesh.node.session → tmesh.node.network.replay_window: WINDOW
 tmesh.packets → tmesh.core.isa.commands: Command ROUNDS
 tmesh.packets → tmesh.core.isa.tables: tables=of_packets

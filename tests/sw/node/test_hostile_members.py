@@ -86,7 +86,7 @@ async def test_the_next_number_skips_a_slot_that_ended_while_the_caller_was_cut_
 async def test_the_next_number_outruns_a_member_that_keeps_spending(
     tmp_path, monkeypatch, withholds, pause
 ):
-    monkeypatch.setattr("tmesh.node.sections_host.random", random.Random(1))
+    monkeypatch.setattr("tmesh.node.number_search.random", random.Random(1))
     monkeypatch.setattr(Air, "delay", 0.05)
     async with running(make_swarm(tmp_path, witnesses=2)) as (*believers, caller, liar):
         for node in believers:
