@@ -1,24 +1,17 @@
-"""`tmesh fuse`: the result that a swarm would certify, from measurements in files."""
+"""`tmesh fuse`: the result that a swarm would certify, from measurements in files.
 
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
+This file declares the options, and reads the files. `poses.fuse_trails` then fuses trails, and
+`fuse_questions` all other kinds.
+"""
+
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tmesh.cli.options import (
-    NEW_BITSTREAM,
-    JsonPath,
-    console,
-    note_older_engine,
-    note_older_frames,
-    print_file_notes,
-    write_json,
-)
-from tmesh.cli.outputs import check_files
-from tmesh.cli.report.host_work import note_host
+from tmesh.cli.options import JsonPath
 from tmesh.cli.sighting_options import (
     AnchorsPath,
     Antenna,
@@ -32,15 +25,9 @@ from tmesh.cli.sighting_options import (
     parse_vector,
 )
 from tmesh.support.errors import InvalidInput
-from tmesh.support.extras import require_package
-from tmesh.support.files import write_text
 
 if TYPE_CHECKING:
-    from tmesh.cli.fuse_advice import Solver
-    from tmesh.core.config import CoreConfig
-    from tmesh.core.devices import TensorCore
     from tmesh.formats import EvidenceTable, ReadOptions, TrailLog
-    from tmesh.fusion import Fused
 
 #: The values of an option that may be given several times.
 Repeated = list[str] | None
@@ -297,19 +284,8 @@ def fuse(
     ] = False,
 ) -> None:
     """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
-    from tmesh.cli.fuse_advice import Adviser
-    from tmesh.cli.fuse_parts import fuse_parts
-    from tmesh.cli.report.fused_notes import note_frames, note_map_frames
-    from tmesh.cli.report.fused_records import build_record, format_csv, name_components
-    from tmesh.cli.report.fused_summary import format_summary, state_result
-    from tmesh.cli.report.trajectories import format_trajectories, locate_axes, plan_trajectories
-    from tmesh.core.config import core_config
-    from tmesh.core.devices import open_device
+    from tmesh.cli.fuse_questions import QuestionJob, check_picture, fuse_questions
     from tmesh.formats import ReadOptions, TrailLog, read_questions
-    from tmesh.fusion import Frames
-    from tmesh.fusion.frame_review import describe_check
-    from tmesh.fusion.frames import ENGINE
-    from tmesh.fusion.offline import choose_config
     from tmesh.poses.bags.files import is_bag, list_files
     from tmesh.poses.replay import read_log
     from tmesh.poses.topics.ranges import parse_pairs
@@ -363,106 +339,36 @@ def fuse(
     if frame_options:
         kind = "trail" if isinstance(questions, TrailLog) else questions[0].kind
         _check_frame_option(frame_options[0], kind, arithmetic)
-    outputs = {"--json": json_path, "--output": output, "--picture": picture}
+    outputs = {"--json": json_path, "--output": output, "--picture": picture, "--tum": tum}
     if isinstance(questions, TrailLog):
         from tmesh.cli.poses.fuse_trails import Job, fuse_trails
 
-        _check_picture(picture, [], is_log)
+        check_picture(picture, [], is_log)
         inputs = [file for path in [*files, anchors] if path for file in list_files(path)]
-        outputs["--tum"] = tum
         core_options = device, config, arithmetic
         job = Job(
             inputs, every, faults, frame, *core_options, outputs, calibrate, step, options.radios
         )
         return fuse_trails(questions, job, _note_idle_options("trail", tolerance, frame, options))
-    kind, components = questions[0].kind, name_components(questions[0])
-    trajectories = plan_trajectories(tum, questions, is_log) if tum else {}
-    outputs |= {f"--tum {name}".strip(): path for name, path in trajectories.items()}
     inputs = [file for path in files for file in list_files(path)]
-    check_files(outputs, inputs)
-    _check_picture(picture, questions, is_log)
-    _check_frame(frame, questions)
-    parts = [questions]
-    if tum and kind != "map":  # a swarm decides a pose as two questions
-        if pipes := [file for file in files if file.is_fifo()]:
-            raise InvalidInput(f"{pipes[0]}: --tum reads poses twice; save the pipe to a file")
-        parts.append(read(files, replace(options, kind="attitude" if kind == "point" else "point")))
-        locate_axes(parts)  # refuses before the fusion
-    remarks: list[str] = []
-    _remark(remarks, [*_merge_notes(parts), *_note_idle_options(kind, tolerance, frame, options)])
-
-    stated = (entry for question in questions for entry in question.evidence)
-    neighbours = max((len(entry.links) for entry in stated if isinstance(entry, Frames)), default=0)
-    core = choose_config(kind, config, arithmetic, device, neighbours)
-    is_checked = is_bare and kind == "frames" and core is None
-    solve = (
-        partial(fuse_parts, files[0], resilience, arithmetic=arithmetic or 4)
-        if frame_options
-        else None
+    question_job = QuestionJob(
+        files=files,
+        inputs=inputs,
+        options=options,
+        read=partial(read, files),
+        is_log=is_log,
+        faults=faults,
+        frame=frame,
+        device=device,
+        config=config,
+        arithmetic=arithmetic,
+        is_bare=is_bare,
+        finds_parts=bool(frame_options),
+        resilience=resilience,
+        outputs=outputs,
     )
-    with open_device(device, core) as opened:
-        # A board tells its own configuration, whose arithmetic is then checked.
-        wanted = arithmetic if core is None else None
-        results = [
-            _solve_questions(solve, part, faults, opened)
-            if solve
-            else _fuse_questions(files[0], part, faults, opened, wanted, is_checked)
-            for part in parts
-        ]
-        used = core_config(ENGINE) if all(f.corrected for f in results[0]) else opened.config
-    if findings := [*filter(None, map(describe_check, results[0], (q.names for q in questions)))]:
-        groups = f"arithmetic 4 objects to {len(findings):,} of the groups; in the first, "
-        _remark(remarks, [groups * (len(questions) > 1) + findings[0]])
-    records = [
-        build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
-    ]
-    adviser = Adviser(
-        questions, results[0], options, faults, used, inputs, partial(read, files), solve=solve
-    )
-    _remark(remarks, note_host(results[0], device))
-    convention = adviser.advise_convention()
-    if kind == "frames" and not convention and not resilience:
-        _remark(remarks, note_frames(records, used.arithmetic, adviser.newest_arithmetic))
-    elif kind == "map":
-        _remark(remarks, note_map_frames(records, frame))
-    texts, gaps = format_trajectories(parts, results, frame) if tum else ({}, [])
-    _remark(remarks, gaps)
-    drawn = max((n for n, record in enumerate(records) if record["value"]), default=-1)
-    if picture and len(records) > 1:
-        time = questions[drawn].group["time"]
-        _remark(remarks, [f"--picture draws the instant {time}; --where time=... picks another"])
-    advice = [convention] if convention else adviser.advise()
-    if kind == "frames" and used.arithmetic == 4 and arithmetic is None:
-        note_older_frames("give --arithmetic 5")
-    else:
-        _note_older_fusion(kind, used, device, config)
-    document = {"kind": kind, "components": components, "notes": remarks, "advice": advice}
-    write_json(json_path, document | {"results": records})
-    if output is not None:
-        write_text(output, format_csv(kind, components, records))
-    for name, path in trajectories.items():
-        write_text(path, texts[name])
-    if picture is not None:
-        from tmesh.cli.poses.map_picture import save_map
-
-        title = state_result(kind, components, records[drawn]["value"])
-        save_map(results[0][drawn], questions[drawn].names, frame, title, picture)
-    console.out(format_summary(kind, components, records, advice))
-
-
-def _note_older_fusion(kind: str, used: "CoreConfig", device: str, config: str | None) -> None:
-    """Say so if an older design has computed. A kind without commands needs none."""
-    from tmesh.core.devices import is_board
-    from tmesh.fusion import KINDS
-
-    if not KINDS[kind].opcodes:
-        return
-    if is_board(device):
-        note_older_engine(used, device, NEW_BITSTREAM)
-    elif own := KINDS[kind].config:
-        note_older_engine(used, device, f"give --config {own}")
-    else:
-        note_older_engine(used, device, "give --arithmetic 5" + ", and no --config" * bool(config))
+    notes = _note_idle_options(questions[0].kind, tolerance, frame, options)
+    fuse_questions(questions, question_job, notes)
 
 
 def _read_files(
@@ -495,42 +401,6 @@ def _read_files(
         return log
 
 
-def _merge_notes(parts: Sequence[Sequence["EvidenceTable"]]) -> list[str]:
-    """Return the readers' notes. Each half of a pose would call the other's columns unused."""
-    notes = dict.fromkeys(note for questions in parts for note in questions[0].notes)
-    return [note for note in notes if len(parts) == 1 or "columns not used" not in note]
-
-
-def _remark(remarks: list[str], new: Iterable[str]) -> None:
-    """Print notes, and keep them for the JSON file."""
-    new = list(new)
-    print_file_notes(new)
-    remarks += new
-
-
-def _check_picture(path: Path | None, questions: Sequence["EvidenceTable"], is_log: bool) -> None:
-    if path is None:
-        return
-    if questions and questions[0].kind != "map":
-        raise InvalidInput(f"--picture draws a map, not the kind {questions[0].kind}")
-    if len({tuple(q.group.values())[: -1 if is_log else None] for q in questions}) > 1:
-        raise InvalidInput("--picture draws one map; pick it with --where in place of --by")
-    require_package("matplotlib", "plot", "--picture")
-    from tmesh.support.figures import check_suffix
-
-    check_suffix(path)
-
-
-def _check_frame(robot: str | None, questions: Sequence["EvidenceTable"]) -> None:
-    from tmesh.formats.messages import list_names
-
-    first = questions[0]
-    if robot is not None and first.kind == "map" and not any(robot in q.names for q in questions):
-        raise InvalidInput(
-            f"--frame takes one of the agents {list_names(first.names)}, not {robot!r}"
-        )
-
-
 def _check_frame_option(option: str, kind: str | None, arithmetic: int | None) -> None:
     if kind not in (None, "frames"):
         raise InvalidInput(f"{option} is for frames, not the kind {kind}; leave out that option")
@@ -538,62 +408,6 @@ def _check_frame_option(option: str, kind: str | None, arithmetic: int | None) -
         raise InvalidInput(
             f"{option} needs arithmetic 4 or 5, not {arithmetic}; leave out --arithmetic"
         )
-
-
-def _solve_questions(
-    solve: "Solver", questions: Sequence["EvidenceTable"], faults: int | None, device: "TensorCore"
-) -> list["Fused"]:
-    from tmesh.cli.report.watch import watched
-    from tmesh.support.progress import follow_stages
-
-    results: list[Fused] = []
-    with (
-        watched("questions", len(questions)) as show,
-        follow_stages(lambda stage, share: show(len(results) + share, stage)),
-    ):
-        for question in questions:
-            results.append(solve(question, faults, device))
-            show(len(results), f"{len(results):,} of {len(questions):,}")
-    return results
-
-
-def _fuse_questions(
-    file: Path,
-    questions: Sequence["EvidenceTable"],
-    faults: int | None,
-    device: "TensorCore",
-    arithmetic: int | None,
-    is_checked: bool,
-) -> list["Fused"]:
-    from tmesh.cli.report.watch import watched
-    from tmesh.formats.messages import blame_line
-    from tmesh.fusion.batches import fuse_each
-    from tmesh.fusion.frame_review import correct_frames, refit_frames
-    from tmesh.fusion.reports import round_evidence
-    from tmesh.support.progress import follow_stages
-
-    results: list[Fused] = []
-    with (
-        watched("questions", len(questions)) as show,
-        follow_stages(lambda stage, share: show(len(results) + share, stage)),
-    ):
-        try:
-            for fused in fuse_each([q.evidence for q in questions], faults, device, arithmetic):
-                question = questions[len(results)]
-                if is_checked:
-                    agents, reports = len(question.names), round_evidence(question.evidence)
-                    liars = (agents - 1) // 3 if faults is None else faults
-                    fused = correct_frames(fused, reports, agents, liars)
-                if question.weights:
-                    fused = refit_frames(fused, question.evidence, question.weights, device)
-                results.append(fused)
-                show(len(results), f"{len(results):,} of {len(questions):,}")
-        except InvalidInput as error:
-            if not (line := questions[len(results)].line):
-                raise
-            cause = f"in the question that starts here, {error}"
-            raise blame_line(file, line, cause, "change its rows or options") from None
-    return results
 
 
 def _split_commas(values: Repeated) -> list[str]:
