@@ -43,7 +43,6 @@ from tmesh.simulation.studies.variation import Steps
 
 ROOT = Path(__file__).parents[1]
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 #: The class that reads each kind of table in surface.json.
 SETTINGS = {

@@ -41,8 +41,6 @@ from tmesh.consensus.teams.rounds import TeamRound
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.node.members import Swarm
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "0dec8ff3"
 SURFACE, EXPECTED, TRUTH, NOTICES, GLUED = (
     json.loads((RECORD / f"{name}.json").read_bytes())

@@ -45,8 +45,6 @@ from tmesh.fusion.plain import describe_value, parse_evidence, to_plain
 from tmesh.fusion.section import collapse
 from tmesh.fusion.value import Value
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "13e1bd15"
 SURFACE, EXPECTED, REPORTS, VALUES, AIR = (
     json.loads((RECORD / f"{name}.json").read_bytes())

@@ -40,8 +40,6 @@ from tmesh.fusion import collapse, encode_evidence
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "3da3ad1d"
 SURFACE, EXPECTED, PINS, REQUESTS, PACKETS = (
     json.loads((RECORD / f"{name}.json").read_bytes())

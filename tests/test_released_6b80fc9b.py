@@ -35,8 +35,6 @@ from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.fusion import Value
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "6b80fc9b"
 SURFACE, EXPECTED, VALUES = (
     json.loads((RECORD / f"{name}.json").read_bytes()) for name in ("surface", "expected", "values")

@@ -39,8 +39,6 @@ from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Tran
 from tmesh.payments.refusals import MayStillCommit
 from tmesh.simulation.payments.result import PaymentResult
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "87078b20"
 SURFACE, EXPECTED, CALLS = (
     json.loads((RECORD / f"{name}.json").read_bytes()) for name in ("surface", "expected", "calls")

@@ -55,8 +55,6 @@ from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_value, parse_evidence, to_plain
 from tmesh.simulation.swarm.sensors import frame_errors
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "88a200c2"
 SURFACE, EXPECTED, REPORTS, VALUES, PACKETS = (
     json.loads((RECORD / f"{name}.json").read_bytes())

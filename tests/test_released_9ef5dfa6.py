@@ -49,8 +49,6 @@ from tmesh.core.tensor.golden import parallel_jacobi, sized_jacobi
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.node.storage import records
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "9ef5dfa6"
 SURFACE, EXPECTED, VOTES, CALLS, PACKETS = (
     json.loads((RECORD / f"{name}.json").read_bytes())

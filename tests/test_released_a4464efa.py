@@ -53,8 +53,6 @@ from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence
 from tmesh.poses.trails.messages.encoded_map import TrailMap
 from tmesh.simulation.poses.tracks import align_poses, split_errors
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "a4464efa"
 SURFACE, EXPECTED, REPORTS, VALUES, CALIBRATION = (
     json.loads((RECORD / f"{name}.json").read_bytes())

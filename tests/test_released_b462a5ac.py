@@ -42,8 +42,6 @@ from tmesh.consensus.finality import Certificate
 from tmesh.formats import read_evidence
 from tmesh.node.members import Swarm
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "b462a5ac"
 SURFACE = json.loads((RECORD / "surface.json").read_bytes())
 EXPECTED = json.loads((RECORD / "expected.json").read_bytes())

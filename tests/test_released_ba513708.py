@@ -40,8 +40,6 @@ from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import Value
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "ba513708"
 SURFACE, EXPECTED, VALUES, ENGINES = (
     json.loads((RECORD / f"{name}.json").read_bytes())

@@ -42,8 +42,6 @@ from tmesh.simulation.campaigns import Store
 from tmesh.simulation.studies.study import Study
 from tmesh.simulation.studies.variation import Steps
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 RECORD = ROOT / "tests" / "released" / "c4705b8"
 SURFACE = json.loads((RECORD / "surface.json").read_bytes())
 EXPECTED = json.loads((RECORD / "expected.json").read_bytes())
