@@ -190,10 +190,22 @@ def _describe_pace(packets: Packets, vendor: str) -> Iterator[str]:
     yield (
         f"At the ports, a result's first beat follows its operand's last beat after "
         f"{max(latency, Packets.MIN_WAIT) + _PORT_LATENCY} clocks, if the block was idle. "
-        f"The block begins an operation every {interval:g} in the mean. It may take some "
-        "at once, which then wait inside, and then none for that long. So a sender that cannot "
-        "wait needs a queue, and data beside the block need one too, rather than a fixed delay."
+        f"The block begins an operation every {_format_clocks(interval)} on average. "
+        f"{_describe_stalls(packets, interval)} A sender that cannot wait needs a queue. "
+        "Data that travel beside the block need a queue too, since the latency varies."
     )
+
+
+def _describe_stalls(packets: Packets, interval: float) -> str:
+    if not isinstance(packets.component, PatientBlock):
+        return "It may take a burst of operands, and then stall its sender while it works them off."
+    condition = "the receiver is ready" + " and U stays the same" * bool(packets.operator_reader)
+    # The full queue of the input port is ready again only after two beats have left it.
+    return f"While {condition}, a stall of the sender lasts at most {_format_clocks(2 * interval)}."
+
+
+def _format_clocks(count: float) -> str:
+    return f"{count:g} clock{'s' * (count != 1)}"
 
 
 def _list_words(packets: Packets) -> Iterator[str]:

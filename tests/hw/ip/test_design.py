@@ -165,7 +165,7 @@ def test_sizes_that_a_block_cannot_have_are_refused(text: str, error: str) -> No
 def test_short_beats_slow_a_block_down(text: str, clocks: int) -> None:
     """Ten packets of two words each, and one of three words."""
     design = Design("some", text, "", [], 1e8, packets=Packets(block(text), 32))
-    assert f"begins an operation every {clocks} in the mean" in FILES["md"](design)
+    assert f"begins an operation every {clocks} clocks on average" in FILES["md"](design)
 
 
 def test_the_pace_of_an_auditor_is_for_the_default_rules() -> None:

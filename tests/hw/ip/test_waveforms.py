@@ -1,5 +1,6 @@
 """The waveforms in the manual are those of simulated exports."""
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -16,13 +17,13 @@ DOCS = Path(__file__).parents[3] / "docs"
 SHOWN = "aresetn", "s_axis_tvalid", "s_axis_tready", "m_axis_tvalid", "m_axis_tready"
 
 
-def simulated(text: str, **inputs: str) -> dict[str, str]:
-    """The levels of the handshake, a letter for each clock. Each packet is one beat."""
-    top = AxiStreamTop(Packets(block(text)))
+def simulated(text: str, beat: int = 0, **inputs: str) -> dict[str, str]:
+    """The levels of the handshake, a letter for each clock. With a `beat`, no packet ends."""
+    top = AxiStreamTop(Packets(block(text), beat))
     ports, levels = {port.name: port for port in top.ports}, dict.fromkeys(SHOWN, "")
 
     async def drive(ctx: Any) -> None:
-        ctx.set(ports["s_axis_tlast"], 1)
+        ctx.set(ports["s_axis_tlast"], not beat)
         for letters in zip(*inputs.values(), strict=True):
             for name, letter in zip(inputs, letters, strict=True):
                 ctx.set(ports[name], letter == "‾")
@@ -76,3 +77,23 @@ def test_a_sheet_states_the_latency_at_the_ports(text: str) -> None:
     levels = simulated(text, aresetn=high, s_axis_tvalid="___" + high[3:], m_axis_tready=high)
     clocks = levels["m_axis_tvalid"].index("‾") - 3
     assert f"after {clocks} clocks" in " ".join(describe_block(Packets(block(text))))
+
+
+@pytest.mark.parametrize(
+    ("text", "beat"),
+    [
+        ("tensor-kronecker", 0),
+        ("tensor-kronecker", 128),
+        ("tensor-partial-trace", 0),
+        ("tensor-mac interval=16", 0),
+        ("tensor-step interval=16", 0),
+    ],
+)
+def test_no_stall_is_longer_than_the_sheet_states(text: str, beat: int) -> None:
+    high, valid = "‾" * 300, "_" + "‾" * 199 + "_" * 37 + "‾" * 63
+    levels = simulated(text, beat, aresetn=high, s_axis_tvalid=valid, m_axis_tready=high)
+    longest = max(map(len, levels["s_axis_tready"].lstrip("_").split("‾")))
+    sheet = " ".join(describe_block(Packets(block(text), beat)))
+    stated = re.search(r"the sender lasts at most (\d+)", sheet)
+    assert stated
+    assert longest <= int(stated[1])
