@@ -39,7 +39,7 @@ def test_the_story_runs_on_verilator_and_fits_a_screen(run_ledger):
     assert set(result["digests"].values()) == {result["history"]["digest"]}
     assert "1 of 2 transfers committed" in text
     assert "west and east committed" in text
-    assert "each of the 8 honest drones merged its blocks to the same digest" in text
+    assert "each of the 8 honest agents merged its blocks to the same digest" in text
     assert "network split" in Path("run.svg").read_text("utf-8")
 
 

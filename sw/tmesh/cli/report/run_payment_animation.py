@@ -3,11 +3,11 @@
 from pathlib import Path
 
 import numpy as np
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from tmesh.cli.report.gif import capture_frame, write_gif
 from tmesh.cli.report.history_picture import plot_history
-from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.run_picture import apply_style
 from tmesh.simulation.payments.result import PaymentResult
 
@@ -27,14 +27,30 @@ def save_payment_animation(result: PaymentResult, path: Path) -> None:
         for time in np.linspace(0, result.seconds, _FRAMES).tolist():
             axes.clear()
             plot_history(axes, result.history, times=result.times, splits=result.splits, until=time)
+            _label_splits(axes, result, time)
             figure.suptitle(f"{time:.1f} s: {_describe_phase(result, time)}", size=12)
             frames.append(capture_frame(figure))
     write_gif(frames, [_STEP_MS] * (_FRAMES - 1) + [_REST_MS], path)
 
 
+def _label_splits(axes: Axes, result: PaymentResult, time: float) -> None:
+    """Name each shaded span, since the animation has no legend."""
+    for start, _ in result.splits:
+        if start < time:
+            axes.annotate(
+                "network split",
+                (start, 0),
+                (3, 3),
+                xycoords=axes.get_xaxis_transform(),
+                textcoords="offset points",
+                size=9,
+            )
+
+
 def _describe_phase(result: PaymentResult, time: float) -> str:
     if time >= result.seconds and (digests := len(set(result.digests.values()))):
-        return f"the honest drones merge their blocks, and get {format_count(digests, 'digest')}"
+        outcome = "the same history" if digests == 1 else f"{digests:,} different histories"
+        return f"the honest agents merge their blocks, and get {outcome}"
     if any(start <= time < end for start, end in result.splits):
         return "the network is split, and a ledger needs a quorum on one side"
     if any(end <= time for _, end in result.splits):

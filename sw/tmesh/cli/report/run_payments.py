@@ -53,7 +53,7 @@ def _tell_story(result: PaymentResult) -> Iterator[str]:
     teams = result.roster.genesis.teams
     ledgers = f"a ledger in each of {describe_cover(teams)}" if teams else "one ledger"
     liars = f" {len(result.liars):,} of them lied." * bool(result.liars)
-    yield f"{result.agents:,} drones kept {ledgers}.{liars}"
+    yield f"{result.agents:,} agents kept {ledgers}.{liars}"
     if payments := result.select("payment"):
         yield _tell_payments(payments)
     if result.skipped:
@@ -101,12 +101,12 @@ def _tell_merge(result: PaymentResult) -> Iterator[str]:
     if not result.is_at_rest:
         yield f"The run ended after {result.seconds:,.1f} s, before the ledgers were at rest."
     elif len(set(result.digests.values())) == 1:
-        agents = f"each of the {honest:,} honest drones"
+        agents = f"each of the {honest:,} honest agents"
         yield f"After {result.seconds:,.1f} s, {agents} merged its blocks to the same digest."
     elif not result.digests:
-        yield f"After {result.seconds:,.1f} s, each honest drone held its own teams' blocks."
+        yield f"After {result.seconds:,.1f} s, each honest agent held its own teams' blocks."
     if (digests := len(set(result.digests.values()))) > 1:
-        yield f"The honest drones' own merges gave {digests:,} different digests."
+        yield f"The honest agents' own merges gave {digests:,} different digests."
     if history.captured:
         named = [f"{_name_teams([team])} ({why})" for team, why in history.captured.items()]
         pruned = format_count(len(history.pruned), "transfer")
@@ -131,7 +131,7 @@ def _list_rows(result: PaymentResult) -> list[Row]:
     for name, key in ("a payment takes", "latency"), ("a distant payee waits", "distant_latency"):
         if figures[key] is not None:
             rows.append((name, f"{1e3 * figures[key]:,.0f}", "ms (median)"))
-    rows.append(("sent", f"{result.bytes / result.agents / 1e3:,.0f}", "kB by each drone"))
+    rows.append(("sent", f"{result.bytes / result.agents / 1e3:,.0f}", "kB by each agent"))
     rows.append(("operations", f"{on_device:,}", f"on {result.device}{fallback}"))
     if result.cycles:
         rows.append(("clock cycles", f"{result.cycles:,}", "for all blocks"))
