@@ -65,7 +65,7 @@ _MEANINGS = {
     Cause.UNSIGNED: "the owner of an input has not signed",
     Cause.UNBALANCED: "an asset's inputs and outputs differ, and its issuer has not signed",
     Cause.FALSE_SIGNATURE: "a signature is false, or is for another swarm",
-    Cause.RIVAL: "a rival for the same inputs came first in the block",
+    Cause.RIVAL: "a rival came first in the block; in version 1, a rival's rival also counts",
     Cause.DISBELIEVED: "the members believe that the transfer should not commit",
     Cause.UNDECIDED: "the members' beliefs gave no verdict",
     Cause.TOO_LONG: "the transfer and its proofs do not fit one entry of a block",

@@ -1,4 +1,4 @@
-"""Rules 3, 8 and 9: which entries may commit, and the cause of each refusal."""
+"""The rule "Validity": which entries may commit, and the cause of each refusal."""
 
 import dataclasses
 

@@ -114,7 +114,8 @@ class SecondBlockKind(BlockKind):
 def resolve_rivals(claims: Claims, outcomes: dict[int, int]) -> tuple[int, ...]:
     """Return each entry's verdict, from the `outcomes` of the stages by the valid entries' places.
 
-    Only a commit takes its claims, so a rival that nobody believes in blocks no other.
+    Only a commit takes its claims. In version 2, a refused entry therefore blocks no other. In
+    version 1, it can still join two entries into one group, whose members all have the same claim.
     """
     verdicts = [ABORT] * len(claims)
     taken = set[int]()
