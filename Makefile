@@ -150,7 +150,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 long: setup ## further cases, formats, vendors and boards, the numerics and slow tests of poses, and legacy code
 	$(PYTEST) -m long
 
-# SEED draws the changes. ONLY="consensus tensor queue" names rooms and blocks. Fails if under FLOOR % are noticed.
+# SEED draws the changes. ONLY="consensus tensor queue" names packages and blocks. Fails if under FLOOR % are noticed.
 SAMPLE ?= 60
 FLOOR ?= 0
 mutants: setup $(VENV)/.mutants ## plant SAMPLE small faults, and list those that no test notices

@@ -1,1 +1,1 @@
-"""Helpers that every room uses: errors, checks, files, settings, compilation and plug-ins."""
+"""Helpers that all packages use: errors, checks, files, settings, compilation and plug-ins."""
