@@ -18,6 +18,7 @@ from typer.testing import CliRunner
 from tests.waiting import run_patiently
 from tmesh.cli import app
 from tmesh.consensus.sections import agent
+from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.weigh import COMPARED
 from tmesh.support.errors import InvalidInput
 from tmesh.support.importer import find_moved_module
@@ -51,13 +52,16 @@ SPECIFIED = {
 
 #: The tables that other tests compare with docs/boards.json and routed.json.
 STORED_APART = {
+    ("boards", "design"),
     ("core-size", "design"),
     *(("eigensolver", title) for title in ("form", "case", "solver")),
     ("core-size", "export"),
 }
 
 #: The README's numerals that no command prints: targets of links, names and the design's constants.
-NO_FIGURE = re.compile(r"\]\(.*?\)|Python 3[\d. to]+|License 2\.0|4×4|64-bit|\d+ nm|[\d.]+ GHz")
+NO_FIGURE = re.compile(
+    r"\]\(.*?\)|Python 3[\d. to]+|License 2\.0|ECPIX-5|4×4|64-bit|\d+ nm|[\d.]+ GHz"
+)
 
 
 @pytest.mark.slow_cases(
@@ -233,6 +237,14 @@ def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> Non
     assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
     unstored = find_unstored_figures(TEXTS["README.md"], TEXTS)
     assert not unstored, "their lines in README.md link to no measured table that has them"
+
+
+@pytest.mark.parametrize("design", ["ulx3s-25f-tensor", "ecpix5-tensor"])
+def test_a_boards_time_for_a_step_follows_from_its_routed_clock(design: str) -> None:
+    records = json.loads((ROOT / "docs/boards.json").read_text(encoding="utf-8"))
+    mhz = {record["board"]: record["mhz"] for record in records}[design]
+    step_ns = 1e3 * CONFIGS[design].tensor_interval / mhz
+    assert re.search(rf"^\| `{design}` .* {step_ns:.3g} \|$", TEXTS["docs/boards.md"], re.M)
 
 
 def test_the_readme_and_the_manual_use_only_the_front_door() -> None:
