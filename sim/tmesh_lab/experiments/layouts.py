@@ -7,6 +7,7 @@ from typing import Any
 
 from tmesh.support.errors import InvalidInput, ToolError
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
+from tmesh_hw.asic.flow.rule_check import OLDEST_SIGN_OFF_VERSION, find_klayout, format_version
 from tmesh_hw.asic.flow.stages import lay_out
 from tmesh_hw.asic.flow.summary import LayoutReport
 from tmesh_lab.experiments.engine_peers import plan_pairs_in_c
@@ -54,14 +55,16 @@ def select_jobs(blocks: Sequence[str], margins: bool = False) -> list[LayoutJob]
 
 def report_layouts(blocks: Sequence[str] = (), margins: bool = False) -> dict[str, Any]:
     """Lay out or resume the jobs of `blocks`. Print Markdown tables, and return their figures."""
+    jobs = select_jobs(blocks, margins)
+    if margins and find_klayout() < OLDEST_SIGN_OFF_VERSION:
+        version = format_version(OLDEST_SIGN_OFF_VERSION)
+        raise ToolError(f"signing a block off needs KLayout {version} or later")
     reports = []
-    for job in select_jobs(blocks, margins):
+    for job in jobs:
         report = lay_out(job, job.name_folder(), lambda line: print(line, file=sys.stderr))
-        # A layout that only misses its clock works at a lower one. The table shows both.
-        if faults := [text for text in report.failures if not text.startswith("setup")]:
+        # Without margins, a layout may miss its clock. The table shows that beside its aim.
+        if faults := [text for text in report.failures if margins or not text.startswith("setup")]:
             raise ToolError(f"{job.name_folder()}: {'; '.join(faults)}")
-        if margins and not report.is_signed_off:
-            raise ToolError(f"{job.name_folder()}: the block is not signed off; see report.md")
         reports.append(report)
     c_ns = time_step_in_c()
     if margins:

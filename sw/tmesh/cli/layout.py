@@ -58,7 +58,7 @@ def layout(
     job = LayoutJob(" ".join(block.split()), process, until, mhz, margins, rule_check)
     folder = folder or job.name_folder()
     try:
-        report = lay_out(job, folder, lambda line: print(line, flush=True))
+        report = lay_out(job, folder, lambda line: print(f"{line}\n", end="", flush=True))
     except KeyboardInterrupt:
         raise Interrupted("the finished stages are kept; the same command resumes") from None
     print(f"\n{report.format_markdown()}\nThe files are in {escape_controls(str(folder))}")

@@ -82,15 +82,20 @@ def test_only_the_option_puts_the_margins_into_each_constrained_stage(folder):
     (folder / "calls.txt").unlink()
     assert main(["layout", BLOCK, f"--folder={folder}", "--margins", "--mhz=250"]) == 0
     stages = (folder / "calls.txt").read_text().split("read_liberty")
-    constrained = [stage for stage in stages if "create_clock" in stage]
+    constrained = [
+        stage for stage in stages if "create_clock" in stage and "timing_model" not in stage
+    ]
     assert len(constrained) > 10
     for stage in constrained:
         assert "set_clock_uncertainty 0.25 " in stage
         assert "set_timing_derate -early 0.95\nset_timing_derate -late 1.05\n" in stage
         assert "set_input_delay -clock outside 0.8 " in stage
         assert "set_output_delay -clock outside 0.8 " in stage
+    assert ["derate" in stage for stage in stages if "timing_model" in stage] == [False] * 3
     assert list_unknown_words(read_calls(folder)) == []
-    assert not json.loads((folder / "report.json").read_text())["is_signed_off"]
+    report = json.loads((folder / "report.json").read_text())
+    assert not report["is_signed_off"]
+    assert report["omissions"]["IHP's DRC"] == "it needs --rule-check"
 
 
 def test_a_slow_edge_fails_no_layout_without_margins(folder, monkeypatch):

@@ -8,7 +8,7 @@ from tests.hw.asic.stand_ins import BLOCK, list_unknown_words
 from tmesh.cli import main
 from tmesh_hw.asic.flow import openroad
 
-OF_TCL = (
+TCL_COMMANDS = (
     "close dict expr flush for foreach format if incr info join lappend list llength lindex open "
     "proc puts read regexp rename return set string tcl::mathop::+"
 )
@@ -16,7 +16,7 @@ OF_TCL = (
 
 def list_calls(script):
     """Return the words of each command that Tcl and the `script` do not define themselves."""
-    own = {*OF_TCL.split(), *re.findall(r"^(?:proc|rename \w+) (\w+)", script, re.MULTILINE)}
+    own = {*TCL_COMMANDS.split(), *re.findall(r"^(?:proc|rename \w+) (\w+)", script, re.MULTILINE)}
     text = re.sub(r"(?m)^ *#.*", "", script).replace("\\\n", " ")
     text = re.sub(r"\[regexp \{.*?\}", "[regexp", text)
     commands = []

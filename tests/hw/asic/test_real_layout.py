@@ -74,6 +74,8 @@ def test_the_foundrys_checks_find_only_the_planted_faults(routed, tmp_path, caps
     import klayout.db
 
     folder = shutil.copytree(routed, tmp_path / "planted")
+    assert main([*COMMAND, "--rule-check", f"--folder={folder}"]) == 0
+
     layout = klayout.db.Layout()
     layout.read(str(folder / "layout.gds"))
     # Two squares of Metal2 in the free corner, 0.1 µm apart where 0.21 are required

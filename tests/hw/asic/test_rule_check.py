@@ -1,8 +1,10 @@
-"""`tmesh layout --rule-check`, with stand-ins for OpenROAD, KLayout and IHP's runners."""
+"""`tmesh layout --rule-check`, with stand-ins for OpenROAD and KLayout."""
 
 import json
 import os
+import shlex
 import shutil
+import sys
 from pathlib import Path
 
 import pytest
@@ -16,6 +18,7 @@ from tests.hw.asic.stand_ins import (
 )
 from tmesh.cli import main
 from tmesh_hw.asic.flow.processes import SG13G2
+from tmesh_hw.asic.flow.rule_check import DECKS
 
 pytestmark = [pytest.mark.usefixtures("pdk"), pytest.mark.slow]
 
@@ -23,19 +26,19 @@ OPTIONS = "layout", BLOCK, "--margins", "--rule-check"
 
 
 def install_stand_ins(root, monkeypatch, klayout="0.30.3"):
-    """Give `root` the programs, and a process whose runners are stand-ins. Return its folder."""
+    """Give `root` the programs, and a process whose decks are empty. Return its folder."""
     process = root / "pdk" / SG13G2.folder
     process.mkdir(parents=True)
     for path in SG13G2.list_files():
         (process / path.name).symlink_to(path)
     (process / "sg13g2_stdcell.cdl").write_text("* the cells' schematics")
-    for check in "drc", "lvs":
-        decks = process / "klayout" / "tech" / check / "rule_decks"
-        decks.mkdir(parents=True)
-        (decks / "metal.drc").write_text("a rule")
-        runner = decks.with_name(f"run_{check}.py")
-        shutil.copy(Path(__file__).with_name("runner_stand_in.py"), runner)
-    (root / "klayout").write_text(f"#!/bin/sh\necho KLayout {klayout}\n")
+    for deck in DECKS.values():
+        (process / deck).parent.mkdir(parents=True, exist_ok=True)
+        (process / deck).touch()
+    stand_in = shlex.join([sys.executable, str(Path(__file__).with_name("klayout_stand_in.py"))])
+    (root / "klayout").write_text(
+        f'#!/bin/sh\n[ "$2" = -v ] && echo KLayout {klayout} || exec {stand_in} "$@"\n'
+    )
     (root / "klayout").chmod(0o755)
     monkeypatch.setenv("PDK_ROOT", str(root / "pdk"))
     put_stand_in_on_path(root, monkeypatch)
@@ -67,9 +70,8 @@ def test_a_block_that_passes_each_check_is_signed_off_without_density(finished):
     text = (finished / "report.md").read_text()
     assert "**The block is signed off.**" in text
     assert "| they hold for a whole chip, after its metal fill | not run |" in text
-    options = (finished / "drc.log").read_text().split()
-    assert "--antenna" in options
-    assert [option for option in options if "no_" in option] == ["--no_density"]
+    databases = {path.name for path in finished.glob("*.l*db")}
+    assert databases == {"drc-main.lyrdb", "drc-maximal.lyrdb", "drc-antenna.lyrdb", "lvs.lvsdb"}
     calls = (finished / "calls.txt").read_text().splitlines()
     assert list_unknown_words(map(str.split, calls)) == []
 
@@ -79,14 +81,15 @@ def test_a_violation_fails_the_command_with_its_rule_and_place(
 ):
     install_stand_ins(tmp_path, monkeypatch)
     monkeypatch.setenv("FAULT_RULES", "violations")
-    (folder / "drc.done").unlink()
+    (folder / "drc-main.done").unlink()
+    (folder / "drc-antenna.done").unlink()
     assert main([*OPTIONS, f"--folder={folder}"]) == 1
     (line,) = capsys.readouterr().err.splitlines()
-    assert "2 violations in KLayout 0.30.3, such as M1.d at (0.50, 1.00) µm within sg13g2_" in line
+    assert "2 violations in KLayout 0.30.3, such as Ant.b at (0.50, 1.00) µm within sg13g2" in line
     row = "| M2.b | Min. Metal2 space or notch | 1 | (3.05, 5.00) µm |"
     assert row in (folder / "report.md").read_text()
     report = read_report(folder)
-    assert [violation["rule"] for violation in report["violations"]] == ["M1.d", "M2.b"]
+    assert [violation["rule"] for violation in report["violations"]] == ["Ant.b", "M2.b"]
     assert not report["is_signed_off"]
 
 
@@ -94,8 +97,8 @@ def test_a_violation_fails_the_command_with_its_rule_and_place(
     ("fault", "stage", "status", "error"),
     [
         ("mismatch", "lvs", 1, "IHP's LVS: the GDS does not match the netlist"),
-        ("drc-crash", "drc", 2, "IHP's DRC did not finish; see "),
-        ("lvs-crash", "lvs", 2, "IHP's LVS did not finish; see "),
+        ("drc-crash", "drc-maximal", 2, "IHP's check drc-maximal did not finish; see "),
+        ("lvs-crash", "lvs", 2, "IHP's check lvs did not finish; see "),
     ],
 )
 def test_a_mismatch_or_a_crash_is_no_pass(
@@ -115,7 +118,6 @@ def test_an_older_klayout_runs_the_drc_alone_and_signs_nothing_off(folder, tmp_p
     report = read_report(folder)
     assert list(report["omissions"]) == ["IHP's density rules", "IHP's antenna rules", "IHP's LVS"]
     assert not report["is_signed_off"]
-    assert "--antenna" not in (folder / "drc.log").read_text()
 
 
 def test_only_a_changed_gds_or_deck_repeats_a_check(folder, tmp_path, monkeypatch, capsys):
@@ -126,16 +128,25 @@ def test_only_a_changed_gds_or_deck_repeats_a_check(folder, tmp_path, monkeypatc
 
     (folder / "simulation.done").unlink()
     assert main(command) == 0
-    assert list_run_stages(capsys)[-1] == "artwork"
+    stages = list_run_stages(capsys)
+    assert "artwork" in stages
+    assert not DECKS.keys() & stages
 
-    (process / "klayout/tech/drc/rule_decks/metal.drc").write_text("a stricter rule")
-    assert main(command) == 0
-    assert list_run_stages(capsys) == ["drc"]
+    limits = process / "klayout/python/sg13g2_pycell_lib/sg13g2_tech_mod.json"
+    limits.parent.mkdir(parents=True)
+    for path in limits, process / "klayout/tech/drc/rule_decks/metal.drc", folder / "layout.gds":
+        with path.open("ab") as file:
+            file.write(bytes(2))
+        assert main(command) == 0
+        assert set(list_run_stages(capsys)) == DECKS.keys()
 
-    with (folder / "layout.gds").open("ab") as file:
-        file.write(bytes(2))
-    assert main(command) == 0
-    assert list_run_stages(capsys) == ["drc", "schematic", "lvs"]
+
+def test_no_findings_stay_beside_another_gds(folder, tmp_path, monkeypatch):
+    install_stand_ins(tmp_path, monkeypatch)
+    assert main(["layout", BLOCK, "--margins", f"--folder={folder}"]) == 0
+    assert (folder / "drc-main.lyrdb").exists()
+    assert main(["layout", "complex-multiplier width=4", f"--folder={folder}"]) == 0
+    assert not list(folder.glob("*.l*db"))
 
 
 @pytest.mark.parametrize(
@@ -143,7 +154,7 @@ def test_only_a_changed_gds_or_deck_repeats_a_check(folder, tmp_path, monkeypatc
     [
         ("0.28.5", "", "KLayout 0.28.5 is too old for IHP's rule check: get 0.30.3 or later"),
         ("0.30.3", "klayout", "klayout is not on the PATH"),
-        ("0.30.3", "run_drc.py", "needs klayout/tech/drc/run_drc.py"),
+        ("0.30.3", "antenna.drc", "needs klayout/tech/drc/rule_decks/antenna.drc"),
         ("0.30.3", "sg13g2_stdcell.cdl", "needs sg13g2_stdcell.cdl"),
     ],
 )

@@ -32,20 +32,20 @@ def join_libraries(sources: Sequence[Path], cells: Collection[str]) -> Path:
 def _compose_library(sources: Sequence[Path], cells: Collection[str]) -> str:
     header = ""
     templates: dict[str, str] = {}
-    found: dict[str, str] = {}
+    kept_cells: dict[str, str] = {}
     for number, source in enumerate(sources):
         text = _read_library(source)
         for kind, name, start, end in _list_groups(text):
             if kind == "cell":
                 header = header or text[:start]
                 if name in cells:
-                    found[name] = text[start:end]
+                    kept_cells[name] = text[start:end]
             elif kind.endswith("_template"):
                 # The header already holds those of the first source.
                 templates.setdefault(name, text[start:end] if number else "")
-    if missing := sorted(set(cells) - found.keys()):
+    if missing := sorted(set(cells) - kept_cells.keys()):
         raise NotSupported(f"the Liberty files in {sources[0].parent} lack the cell {missing[0]}")
-    return "\n".join([header, *templates.values(), *found.values(), "}\n"])
+    return "\n".join([header, *templates.values(), *kept_cells.values(), "}\n"])
 
 
 def _read_library(path: Path) -> str:

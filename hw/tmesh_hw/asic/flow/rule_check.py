@@ -1,31 +1,36 @@
-"""IHP's own checks of a GDS. The PDK's unchanged runners start its decks in the program KLayout."""
+"""IHP's own checks of a GDS: the PDK's unchanged decks, in the program KLayout.
 
-import json
-import os
+The decks are started directly, as in IHP's settings for LibreLane. Its script run_drc.py would run
+them one after the other, or else report a pass although one of them has crashed.
+"""
+
 import re
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from tmesh.support.errors import ToolError
-from tmesh.support.files import write_text
-from tmesh.support.threads import count_threads
 from tmesh_hw.export import TOP
 
-#: The runners and the cells' schematics, as patterns in the process's folder.
-DRC_RUNNER = "klayout/tech/drc/run_drc.py"
-LVS_RUNNER = "klayout/tech/lvs/run_lvs.py"
+#: Each check's deck, as a pattern in the process's folder. The slowest comes first.
+DECKS = {
+    "drc-maximal": "klayout/tech/drc/rule_decks/sg13g2_maximal.drc",
+    "drc-main": "klayout/tech/drc/ihp-sg13g2.drc",
+    "lvs": "klayout/tech/lvs/sg13g2.lvs",
+    "drc-antenna": "klayout/tech/drc/rule_decks/antenna.drc",
+}
+
+#: The transistors of the cells, for the LVS.
 SCHEMATICS = "sg13g2_stdcell.cdl"
 
+#: The files that the decks read, in the folder ``klayout`` of the process.
+_DECK_FILES = "tech/*/*.drc", "tech/*/*.lvs", "tech/*/rule_decks/**/*", "python/*/sg13g2_tech*.json"
+
 #: The oldest KLayout for the DRC, and the oldest that also runs the antennas' deck and the LVS.
-OLDEST_FOR_DRC = 0, 29, 11
-OLDEST_FOR_ALL = 0, 30, 3
+OLDEST_DRC_VERSION = 0, 29, 11
+OLDEST_SIGN_OFF_VERSION = 0, 30, 3
 
 Version = tuple[int, ...]
 
@@ -72,83 +77,93 @@ def find_klayout() -> Version:
         reason = " ".join(done.stderr.split()) or "it tells no version"
         raise ToolError(f"klayout does not start: {reason}")
     version = tuple(map(int, numbers.groups("0")))
-    if version < OLDEST_FOR_DRC:
+    if version < OLDEST_DRC_VERSION:
         raise ToolError(
             f"KLayout {format_version(version)} is too old for IHP's rule check: "
-            f"get {format_version(OLDEST_FOR_ALL)} or later"
+            f"get {format_version(OLDEST_SIGN_OFF_VERSION)} or later"
         )
     return version
 
 
-def read_decks(runner: Path) -> bytes:
-    """Return a `runner` and its decks, so that a check runs again if one of them has changed."""
-    paths = [*runner.parent.glob("*"), *runner.parent.glob("rule_decks/**/*")]
-    return b"".join(path.read_bytes() for path in sorted(paths) if path.is_file())
+def list_checks(klayout: Version) -> list[str]:
+    """Return the checks that a version of KLayout can run."""
+    return list(DECKS) if klayout >= OLDEST_SIGN_OFF_VERSION else ["drc-maximal", "drc-main"]
 
 
-def run_drc(runner: Path, folder: Path, klayout: Version) -> None:
-    """Check `folder`/layout.gds against IHP's rules, except for density, and write drc.json.
+def name_database(check: str) -> str:
+    """Return the file with the findings of a `check`, which KLayout's browsers open."""
+    return f"{check}.lvsdb" if check == "lvs" else f"{check}.lyrdb"
 
-    KLayout's marker browser opens the other result, drc.lyrdb.
+
+def read_decks(deck: Path) -> bytes:
+    """Return a `deck` and all that it may include, so that a change of a rule repeats the check."""
+    root = next(folder for folder in deck.parents if folder.name == "tech").parent
+    paths = sorted(path for pattern in _DECK_FILES for path in root.glob(pattern))
+    return b"".join(path.read_bytes() for path in paths if path.is_file())
+
+
+def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> None:
+    """Run a `deck` on layout.gds in `folder`, and leave its log and its database there.
+
+    The LVS compares the GDS with the `netlist`. Raises `ToolError` if the deck does not finish.
     """
-    log = folder / "drc.log"
-    options = ["--path=layout.gds", "--no_density"]
-    if klayout >= OLDEST_FOR_ALL:
-        options.append("--antenna")
-    # With --mp above 1, the runner would only log a deck's crash, and might then report a pass.
-    options += ["--mp=1", f"--density_thr={count_threads()}"]
-    with _copy_to_plain_folder(folder / "layout.gds") as plain:
-        status = _start_runner(runner, options, plain, log)
-        # The runner merges its decks' results only after the last deck.
-        merged = next(plain.glob("*_full.lyrdb"), None)
-        violations = read_violations(merged) if merged else []
-        if merged is None or (status and not violations):
-            raise ToolError(f"IHP's DRC did not finish; see {log}")
-        shutil.copyfile(merged, folder / "drc.lyrdb")
-    findings = {"klayout": format_version(klayout), "violations": violations}
-    write_text(folder / "drc.json", json.dumps(findings))
+    log = folder / f"{check}.log"
+    # The KLayout of a killed job may still be running, so each job has new files.
+    log.unlink(missing_ok=True)
+    with tempfile.TemporaryDirectory() as private, log.open("wb") as file:
+        database = Path(private, name_database(check))
+        schematic = Path(private, "schematic.cdl")
+        schematic.write_bytes(netlist)
+        variables = {
+            "input": (folder / "layout.gds").resolve(),
+            "topcell": TOP,
+            "run_mode": "deep",
+            "threads": 1,
+            "report": database,
+            "schematic": schematic,
+            "target_netlist": Path(private, "extracted.cir"),
+        }
+        command = ["klayout", "-b", "-r", str(deck)]
+        for name, value in variables.items():
+            command += ["-rd", f"{name}={value}"]
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+        lacks_verdict = check == "lvs" and _read_lvs_verdict(log) is None
+        if done.returncode or lacks_verdict or not database.exists():
+            raise ToolError(f"IHP's check {check} did not finish; see {log}")
+        shutil.copyfile(database, folder / database.name)
 
 
-def run_lvs(runner: Path, schematics: Path, folder: Path) -> None:
-    """Compare `folder`/layout.gds with layout.cdl and the cells' `schematics`, and write lvs.json.
-
-    KLayout's netlist browser opens the other result, lvs.lvsdb.
-    """
-    log = folder / "lvs.log"
-    options = ["--layout=layout.gds", "--netlist=layout.cdl", "--run_mode=deep"]
-    with _copy_to_plain_folder(folder / "layout.gds") as plain:
-        netlists = schematics.read_bytes(), (folder / "layout.cdl").read_bytes()
-        (plain / "layout.cdl").write_bytes(b"\n".join(netlists))
-        status = _start_runner(runner, options, plain, log)
-        # The runner's status is 0 after a mismatch too.
-        verdict = re.search(r"Netlists (match|don't match)", log.read_text("utf-8", "replace"))
-        if status or not verdict:
-            raise ToolError(f"IHP's LVS did not finish; see {log}")
-        shutil.copyfile(plain / "layout.lvsdb", folder / "lvs.lvsdb")
-    write_text(folder / "lvs.json", json.dumps({"matches": verdict[1] == "match"}))
+def read_findings(folder: Path, klayout: Version) -> RuleFindings:
+    """Return what the checks of the version `klayout` have found in `folder`."""
+    checks = list_checks(klayout)
+    databases = (folder / name_database(check) for check in checks if check != "lvs")
+    violations = sorted(violation for path in databases for violation in read_violations(path))
+    matches = bool(_read_lvs_verdict(folder / "lvs.log")) if "lvs" in checks else None
+    return RuleFindings(format_version(klayout), violations, matches)
 
 
-def read_findings(folder: Path) -> RuleFindings:
-    """Return what `run_drc` and `run_lvs` have found in `folder`."""
-    drc = json.loads((folder / "drc.json").read_bytes())
-    lvs = folder / "lvs.json"
-    matches = json.loads(lvs.read_bytes())["matches"] if lvs.exists() else None
-    return RuleFindings(drc["klayout"], [RuleViolation(*row) for row in drc["violations"]], matches)
+def _read_lvs_verdict(log: Path) -> bool | None:
+    """Tell whether the netlists match. KLayout's status is 0 after a mismatch too."""
+    verdict = re.search(r"Netlists (match|don't match)", log.read_text("utf-8", "replace"))
+    return verdict[1] == "match" if verdict else None
 
 
 def read_violations(path: Path) -> list[RuleViolation]:
-    """Return the markers in one of KLayout's report databases, sorted by rule and place."""
+    """Return the markers in one of KLayout's report databases."""
     import klayout.rdb
 
     database = klayout.rdb.ReportDatabase()
-    database.load(str(path))
+    try:
+        database.load(str(path))
+    except RuntimeError:
+        raise ToolError(f"{path} is damaged: delete it, and run the command again") from None
     violations = []
     for item in database.each_item():
         rule = database.category_by_id(item.category_id())
-        cell = database.cell_by_id(item.cell_id()).name().removesuffix(":org")
+        cell = database.cell_by_id(item.cell_id()).name()
         description = " ".join(rule.description.split())
         violations.append(RuleViolation(rule.name(), description, cell, *_find_centre(item)))
-    return sorted(violations)
+    return violations
 
 
 def _find_centre(item: Any) -> tuple[float, float]:
@@ -161,33 +176,3 @@ def _find_centre(item: Any) -> tuple[float, float]:
             if getattr(value, f"is_{kind}")():
                 bounds += getattr(value, kind)().bbox()
     return round(bounds.center().x, 3), round(bounds.center().y, 3)
-
-
-@contextmanager
-def _copy_to_plain_folder(gds: Path) -> Iterator[Path]:
-    """Yield a temporary folder with a copy of `gds`. The runners pass their paths to a shell."""
-    with tempfile.TemporaryDirectory() as folder:
-        shutil.copy(gds, folder)
-        yield Path(folder)
-
-
-def _start_runner(runner: Path, options: Sequence[str], folder: Path, log: Path) -> int:
-    """Run one of IHP's runners in `folder`, and return its status."""
-    command = [sys.executable, str(runner), f"--topcell={TOP}", "--run_dir=.", *options]
-    with (
-        log.open("wb") as file,
-        subprocess.Popen(
-            command,
-            cwd=folder,
-            stdin=subprocess.DEVNULL,
-            stdout=file,
-            stderr=subprocess.STDOUT,
-            process_group=0,
-        ) as process,
-    ):
-        try:
-            return process.wait()
-        except BaseException:  # KLayout is the runner's child, and would go on for hours
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            raise

@@ -22,6 +22,7 @@ from tmesh.support.errors import InvalidInput, ToolError
 from tmesh.support.extras import require_package
 from tmesh.support.files import check_writable, write_text
 from tmesh.support.locks import lock_file
+from tmesh.support.threads import count_threads, spread_jobs
 from tmesh_hw import catalogue
 from tmesh_hw.asic.flow import openroad, rule_check, synthesis
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
@@ -36,10 +37,9 @@ from tmesh_hw.ip.block import wrap_in_packets
 
 #: The files that a user takes from a folder: those of a placed layout, of a routed one, and of the
 #: foundry's checks. No layout of an earlier job may stay beside a new report.
-_OF_PLACED = "layout.def", "layout.v", "layout.sdf", "layout.png"
-_OF_ROUTED = "layout.lef", "layout-powered.v"
-_OF_DRC = "drc.json", "drc.lyrdb"
-_OF_LVS = "lvs.json", "lvs.lvsdb"
+_PLACED_FILES = "layout.def", "layout.v", "layout.sdf", "layout.png"
+_ROUTED_FILES = "layout.lef", "layout-powered.v"
+_FINDINGS = tuple(map(rule_check.name_database, rule_check.DECKS))
 _REPORTS = "report.md", "report.json"
 
 
@@ -57,7 +57,7 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     job.technology.list_files()
     if job.until != "synthesis":
         require_package("klayout", "layout", "a layout's picture")
-    klayout = _find_rule_checker(job) if job.rule_check else ()
+    klayout = _find_rule_checker(job) if job.rule_check else None
     check_writable(folder / "lock")
     with (folder / "lock").open("a") as lock:
         try:
@@ -67,7 +67,7 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
         for name in _REPORTS:
             (folder / name).unlink(missing_ok=True)
         _Flow(job, wrap_in_packets(block), folder, show).run(tool, klayout)
-        report = read_report(job, folder, tool)
+        report = read_report(job, folder, tool, klayout)
         write_text(folder / "report.json", report.format_json())
         write_text(folder / "report.md", report.format_markdown())
     return report
@@ -76,10 +76,10 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
 def _find_rule_checker(job: LayoutJob) -> rule_check.Version:
     """Return KLayout's version. A missing deck raises now, and not after hours of routing."""
     klayout = rule_check.find_klayout()
-    job.technology.find_file(rule_check.DRC_RUNNER)
-    if klayout >= rule_check.OLDEST_FOR_ALL:
-        job.technology.find_file(rule_check.LVS_RUNNER)
-        job.technology.find_file(rule_check.SCHEMATICS)
+    for check in rule_check.list_checks(klayout):
+        job.technology.find_file(rule_check.DECKS[check])
+        if check == "lvs":
+            job.technology.find_file(rule_check.SCHEMATICS)
     return klayout
 
 
@@ -103,8 +103,9 @@ class _Flow:
         self._stages = StageRunner(folder, show)
         self._database = ""
 
-    def run(self, tool: str, klayout: rule_check.Version) -> None:
+    def run(self, tool: str, klayout: rule_check.Version | None) -> None:
         """Run all stages with the version `tool` of OpenROAD, and the checks that `klayout` can."""
+        old_gds = self._digest_gds()
         self._discard_unmade_products()
         files = hashlib.sha256(b"".join(map(Path.read_bytes, self._process.list_files())))
         self._synthesise(files.hexdigest())
@@ -121,7 +122,8 @@ class _Flow:
             self._write_views(wires)
         outputs = ["layout.png", *["layout.gds"] * self._has_gds]
         self._stages.run("artwork", self._job.block + _read_code("artwork"), outputs, self._draw)
-        if self._job.rule_check:
+        self._discard_stale_findings(old_gds)
+        if klayout:
             self._check_rules(klayout)
 
     @property
@@ -134,18 +136,27 @@ class _Flow:
         return cells > self._process.large_cells
 
     def _discard_unmade_products(self) -> None:
-        unmade = [] if self._has_gds else ["layout.gds"]
+        unmade = [] if self._has_gds else ["layout.gds", *_FINDINGS]
         for corner in "typical", "slow", "fast":
             if corner not in self._process.corners:
                 unmade += [f"layout-{corner}.lib", f"layout-{corner}.sdc"]
             elif self._job.until != "detail":
                 unmade.append(f"layout-{corner}.lib")
         if self._job.until != "detail":
-            unmade += _OF_ROUTED
+            unmade += _ROUTED_FILES
         if self._job.until == "synthesis":
-            unmade += _OF_PLACED
+            unmade += _PLACED_FILES
         for name in unmade:
             (self._folder / name).unlink(missing_ok=True)
+
+    def _digest_gds(self) -> bytes:
+        gds = self._folder / "layout.gds"
+        return hashlib.sha256(gds.read_bytes()).digest() if gds.exists() else b""
+
+    def _discard_stale_findings(self, old_gds: bytes) -> None:
+        if self._digest_gds() != old_gds:
+            for name in _FINDINGS:
+                (self._folder / name).unlink(missing_ok=True)
 
     def _synthesise(self, library_digest: str) -> None:
         self._show("elaborating the block ...")
@@ -249,29 +260,33 @@ class _Flow:
             self._run_script("power", ["power.txt", "power.log"], wires=wires)
 
     def _write_views(self, wires: str) -> None:
-        self._run_script("macro", _OF_ROUTED)
+        self._run_script("macro", _ROUTED_FILES)
         for corner in self._process.corners:
             outputs = [f"layout-{corner}.lib"]
             self._run_script("model", outputs, corner, f"model-{corner}", wires=wires)
 
     def _check_rules(self, klayout: rule_check.Version) -> None:
-        """Run the foundry's checks. They take long, so only their own inputs make them repeat."""
-        gds = (self._folder / "layout.gds").read_bytes()
-        runner = self._process.find_file(rule_check.DRC_RUNNER)
-        self._stages.start_over(gds + rule_check.read_decks(runner))
-        work = functools.partial(rule_check.run_drc, runner, self._folder, klayout)
-        self._stages.run("drc", repr(klayout), _OF_DRC, work)
-        if klayout < rule_check.OLDEST_FOR_ALL:
-            for name in _OF_LVS:
-                (self._folder / name).unlink(missing_ok=True)
-            return
-        schematics = self._process.find_file(rule_check.SCHEMATICS)
-        runner = self._process.find_file(rule_check.LVS_RUNNER)
-        netlists = (self._folder / "layout-powered.v").read_bytes() + schematics.read_bytes()
-        self._stages.start_over(gds + netlists + rule_check.read_decks(runner))
-        self._run_script("schematic", ["layout.cdl"], schematics=schematics)
-        work = functools.partial(rule_check.run_lvs, runner, schematics, self._folder)
-        self._stages.run("lvs", repr(klayout), _OF_LVS, work)
+        """Run the foundry's checks side by side. Only its own inputs make a check repeat."""
+        checks = rule_check.list_checks(klayout)
+        netlist = self._write_schematic() if "lvs" in checks else b""
+        gds = self._digest_gds()
+
+        def run_stage(check: str) -> None:
+            deck = self._process.find_file(rule_check.DECKS[check])
+            reference = netlist if check == "lvs" else b""
+            stages = StageRunner(self._folder, self._show)
+            stages.start_over(gds + reference + rule_check.read_decks(deck))
+            outputs = rule_check.name_database(check), f"{check}.log"
+            work = functools.partial(rule_check.run_check, check, deck, self._folder, reference)
+            stages.run(check, repr(klayout), outputs, work)
+
+        spread_jobs(run_stage, checks, count_threads())
+
+    def _write_schematic(self) -> bytes:
+        """Return the netlist of the cells' transistors, and of the layout's cells."""
+        cells = self._process.find_file(rule_check.SCHEMATICS)
+        self._run_script("schematic", ["layout.cdl"], schematics=cells)
+        return cells.read_bytes() + b"\n" + (self._folder / "layout.cdl").read_bytes()
 
     def _draw(self) -> None:
         from tmesh_hw.asic.flow.artwork import draw_layout, write_gds

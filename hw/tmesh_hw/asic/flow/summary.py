@@ -20,9 +20,10 @@ from tmesh_hw.asic.flow.readers import (
     read_power,
 )
 from tmesh_hw.asic.flow.rule_check import (
-    OLDEST_FOR_ALL,
+    OLDEST_SIGN_OFF_VERSION,
     RuleFindings,
     RuleViolation,
+    Version,
     format_version,
     read_findings,
 )
@@ -34,7 +35,10 @@ _LIMITS = {
     "detail": "A foundry's own rule check has not run.",
 }
 
-_LVS = "IHP's LVS"
+_DRC, _ANTENNAS, _LVS = "IHP's DRC", "IHP's antenna rules", "IHP's LVS"
+_DENSITY = {"IHP's density rules": "they hold for a whole chip, after its metal fill"}
+
+_WITH_MARGINS = "All times have IHP's margins. The I/O delays are those of the clock aimed at."
 
 #: The places that the report for people lists for each violated rule.
 _LISTED_PLACES = 5
@@ -98,8 +102,7 @@ class LayoutReport:
     @property
     def is_signed_off(self) -> bool:
         """Whether the layout has IHP's margins, and has passed all checks of a block."""
-        has_all_checks = self.job.rule_check and _LVS not in self.omissions
-        return self.job.margins and has_all_checks and not self.failures
+        return self.job.margins and _LVS not in self.omissions and not self.failures
 
     @property
     def failures(self) -> list[str]:
@@ -125,7 +128,7 @@ class LayoutReport:
         yield f"OpenROAD {self.openroad} aimed at {1000 / job.period:,.0f} MHz."
         if job.mhz is None:
             yield "No clock was required, so the setup times only give each corner's highest clock."
-        yield "All times have IHP's margins." if job.margins else "The times have no margins."
+        yield _WITH_MARGINS if job.margins else "The times have no margins."
         if not job.rule_check:
             yield _LIMITS[job.until]
         if self.is_signed_off:
@@ -155,7 +158,7 @@ class LayoutReport:
 
 
 def _tabulate_violations(violations: list[RuleViolation]) -> Iterator[str]:
-    yield "\nreport.json lists each violation, and KLayout's marker browser opens drc.lyrdb."
+    yield "\nreport.json lists each violation, and KLayout's marker browser opens drc-*.lyrdb."
     yield "\n| rule | meaning | violations | first places |\n|---|---|--:|---|"
     for rule, group in itertools.groupby(violations, lambda violation: violation.rule):
         members = list(group)
@@ -174,14 +177,22 @@ def read_timing(job: LayoutJob, folder: Path, corner: str) -> CornerTiming:
     return CornerTiming(period, hold * unit, latency * unit, int(clocked), int(slow_edges))
 
 
-def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
-    """Collect the figures that the stages of `job` have left in `folder`, and judge them."""
+def read_report(
+    job: LayoutJob, folder: Path, openroad: str, klayout: Version | None = None
+) -> LayoutReport:
+    """Collect the figures that the stages of `job` have left in `folder`, and judge them.
+
+    `klayout` is the version that has run the foundry's checks, if any has.
+    """
     cells, area, registers = read_figures(
         folder / "synthesis.json", "cells", "cell_um2", "registers"
     )
     corners = {name: read_timing(job, folder, name) for name in job.technology.corners}
     checks = list(_check_timing(job, corners, int(registers)))
     report = LayoutReport(job, openroad, int(cells), int(registers), area, corners, checks)
+    if job.technology.gds and not klayout:
+        omissions = dict.fromkeys([_DRC, _ANTENNAS, _LVS], "it needs --rule-check") | _DENSITY
+        report = dataclasses.replace(report, omissions=omissions)
     if job.until == "synthesis":
         return report
 
@@ -200,8 +211,8 @@ def read_report(job: LayoutJob, folder: Path, openroad: str) -> LayoutReport:
         die_um2=read_die_area(folder / "layout.def"),
         checks=checks,
     )
-    if job.rule_check:
-        report = _add_rule_findings(report, read_findings(folder))
+    if klayout:
+        report = _add_rule_findings(report, read_findings(folder, klayout))
     if not simulation.has_passed:
         return report
     # OpenROAD guesses the activity of a pin whose name it does not find, without a warning.
@@ -218,11 +229,11 @@ def _add_rule_findings(report: LayoutReport, findings: RuleFindings) -> LayoutRe
     finding = f"{len(violations):,} violations in KLayout {findings.klayout}"
     if violations:
         finding += f", such as {violations[0].rule} at {violations[0].describe_place()}"
-    omissions = {"IHP's density rules": "they hold for a whole chip, after its metal fill"}
+    omissions = dict(_DENSITY)
     if findings.matches_netlist is None:
-        checks = [LayoutCheck("IHP's DRC", finding, not violations)]
-        reason = f"KLayout {format_version(OLDEST_FOR_ALL)} or later is needed"
-        omissions |= {"IHP's antenna rules": reason, _LVS: reason}
+        checks = [LayoutCheck(_DRC, finding, not violations)]
+        reason = f"KLayout {format_version(OLDEST_SIGN_OFF_VERSION)} or later is needed"
+        omissions |= {_ANTENNAS: reason, _LVS: reason}
     else:
         verdict = "matches" if findings.matches_netlist else "does not match"
         checks = [

@@ -3,7 +3,6 @@
 if {$wires eq ""} {
   read_netlist
   constrain_design
-  find_slack -max
   set latency 0
 } else {
   read_db $input
