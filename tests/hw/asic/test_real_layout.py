@@ -10,7 +10,6 @@ import pytest
 
 from tests.hw.asic.stand_ins import BLOCK
 from tmesh.cli import main
-from tmesh_hw.asic.flow import openroad
 from tmesh_hw.asic.flow.processes import SG13G2
 
 pytestmark = [
@@ -30,24 +29,16 @@ def routed(pdk, tmp_path_factory):
     return folder
 
 
-def run_in_openroad(script, folder):
-    """Run a `script` after those that all stages in SG13G2 share."""
-    settings = {
-        "corner": "typical",
-        "liberty": SG13G2.find_liberty(),
-        "lefs": [SG13G2.find_file(pattern) for pattern in SG13G2.lefs],
-        "rules": SG13G2.find_file(SG13G2.extraction_rules),
-        "period": 5,
-        "parent": HERE / "parent.v",
-    }
-    shared = openroad.compose_script(["common", "sg13g2"], settings)
-    openroad.run_script(shared + script, folder / "test.tcl", print)
+def run_openroad(script, folder):
+    command = ["openroad", "-no_init", "-exit", script]
+    return subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
 #: Times the output in the layout itself, under the load that it has in the parent.
 FLAT_PATH = """
+read_liberty {liberty}
 read_db extract.odb
-create_clock -name aclk -period $period [get_ports aclk]
+create_clock -name aclk -period 5 [get_ports aclk]
 set_propagated_clock aclk
 read_spef extracted.spef
 set_load {load} m_axis_tvalid
@@ -57,14 +48,14 @@ report_checks -to m_axis_tvalid -digits 3 > flat.txt
 
 
 def test_a_parent_places_powers_routes_and_times_the_macro(routed):
-    run_in_openroad((HERE / "parent.tcl").read_text(), routed)
-    assert (routed / "test.log").read_text().count("are connected") == 2
+    assert run_openroad(HERE / "parent.tcl", routed).count("are connected") == 2
     assert (routed / "parent-violations.txt").read_text() == ""
     assert "library setup time" in (routed / "parent-in.txt").read_text()
 
     path = (routed / "parent-out.txt").read_text()
     load, delay = re.search(r"(\S+) +(\S+) +\S+ . block/m_axis_tvalid", path).groups()
-    run_in_openroad(FLAT_PATH.format(load=load), routed)
+    (routed / "flat.tcl").write_text(FLAT_PATH.format(liberty=SG13G2.find_liberty(), load=load))
+    run_openroad("flat.tcl", routed)
     flat = re.search(r"(\S+) +data arrival time", (routed / "flat.txt").read_text())[1]
     assert float(delay) == pytest.approx(float(flat), rel=0.05)
 
@@ -113,7 +104,7 @@ def test_openroad_lays_out_a_block_and_finds_a_late_clock(tmp_path, capsys):
     command = ["layout", BLOCK, "--mhz=200", "--until=global", f"--folder={tmp_path}"]
     assert main(command) == 0
     (tmp_path / "plant.tcl").write_text(LATE_CLOCK.format(liberty=SG13G2.find_liberty()))
-    subprocess.run(["openroad", "-no_init", "-exit", "plant.tcl"], cwd=tmp_path, check=True)
+    run_openroad("plant.tcl", tmp_path)
     (tmp_path / "global.done").unlink()
     assert main(command) == 1
     assert "hold at the typical corner: the slack is -" in capsys.readouterr().err

@@ -39,7 +39,7 @@ from tmesh_hw.ip.block import wrap_in_packets
 #: foundry's checks. No layout of an earlier job may stay beside a new report.
 _PLACED_FILES = "layout.def", "layout.v", "layout.sdf", "layout.png"
 _ROUTED_FILES = "layout.lef", "layout-powered.v"
-_FINDINGS = tuple(map(rule_check.name_database, rule_check.DECKS))
+_FINDINGS = "layout.cdl", *map(rule_check.name_database, rule_check.DECKS)
 _REPORTS = "report.md", "report.json"
 
 
@@ -57,7 +57,7 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     job.technology.list_files()
     if job.until != "synthesis":
         require_package("klayout", "layout", "a layout's picture")
-    klayout = _find_rule_checker(job) if job.rule_check else None
+    klayout = _find_rule_checker(job, show) if job.rule_check else None
     check_writable(folder / "lock")
     with (folder / "lock").open("a") as lock:
         try:
@@ -73,13 +73,15 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
     return report
 
 
-def _find_rule_checker(job: LayoutJob) -> rule_check.Version:
+def _find_rule_checker(job: LayoutJob, show: Callable[[str], None]) -> rule_check.Version:
     """Return KLayout's version. A missing deck raises now, and not after hours of routing."""
     klayout = rule_check.find_klayout()
     for check in rule_check.list_checks(klayout):
         job.technology.find_file(rule_check.DECKS[check])
         if check == "lvs":
             job.technology.find_file(rule_check.SCHEMATICS)
+    if klayout < rule_check.OLDEST_SIGN_OFF_VERSION:
+        show("This KLayout is too old for the antennas and the LVS, so it signs nothing off.")
     return klayout
 
 
@@ -143,7 +145,7 @@ class _Flow:
             elif self._job.until != "detail":
                 unmade.append(f"layout-{corner}.lib")
         if self._job.until != "detail":
-            unmade += _ROUTED_FILES
+            unmade += [*_ROUTED_FILES, "extracted.spef"]
         if self._job.until == "synthesis":
             unmade += _PLACED_FILES
         for name in unmade:
