@@ -187,6 +187,17 @@ def test_a_planted_fault_fails_the_command(
     assert (folder / "report.md").read_text().count("FAILED") == 1
 
 
+def test_a_gate_just_within_the_antenna_limit_gets_a_diode_and_new_wires(folder, monkeypatch):
+    """The router's violations are those of the last routing."""
+    monkeypatch.setenv("FAULT_NEAR_ANTENNAS", "1")
+    monkeypatch.setenv("FAULT_VIOLATIONS", "3")
+    (folder / "antennas.done").unlink()
+    assert main(["layout", BLOCK, f"--folder={folder}"]) == 1
+    assert "| the router's rules | 3 violations |" in (folder / "report.md").read_text()
+    limits = re.findall(r"ANTENNACUMAREARATIO (\d+)", (folder / "strict.lef").read_text())
+    assert limits[:5] == ["196"] * 5
+
+
 def test_no_energy_is_reported_from_guessed_activity(folder, monkeypatch, capsys):
     monkeypatch.setenv("FAULT_UNANNOTATED", "1")
     (folder / "power.done").unlink()
