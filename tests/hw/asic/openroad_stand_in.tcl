@@ -66,17 +66,14 @@ answer report_check_types {
   set count [expr {$::corner eq [planted SLEW ""] ? 2 : 0}]
   write_file [lindex $args end] [string repeat "c1/A 2.51 2.80 -0.29 (VIOLATED)\n" $count]
 }
-answer check_antennas {
-  expr {[planted ANTENNAS 0] + ($::output eq "antennas.odb" && [planted NEAR_ANTENNAS 0])}
-}
+answer check_antennas {planted ANTENNAS 0}
 answer design_is_routed {planted IS_ROUTED 1}
 answer global_route {puts "Total  900  300  33.33%  0 /  0 / [planted OVERFLOW 0]"}
 answer detailed_route {
-  write_file [lindex $args 1] [string repeat "violation type: Short\n" [planted VIOLATIONS 0]]
+  write_file violations.txt [string repeat "violation type: Short\n" [planted VIOLATIONS 0]]
 }
 
-foreach command {write_db write_spef write_abstract_lef write_sdc write_timing_model write_cdl
-    write_guides} {
+foreach command {write_db write_spef write_abstract_lef write_sdc write_timing_model write_cdl} {
   answer $command {write_file [lindex $args end] ""}
 }
 answer estimate_parasitics {write_file estimated.spef ""}
@@ -114,7 +111,7 @@ answer write_def {
   foreach {kind name pins} $::netlist {
     lappend lines "- $name $kind + PLACED ( 0 [incr y 3780] ) N ;"
   }
-  write_file [lindex $args end] [join [list {*}$lines "END COMPONENTS" "END DESIGN"] \n]
+  write_file layout.def [join [list {*}$lines "END COMPONENTS" "END DESIGN"] \n]
 }
 
 source [lindex $argv end]

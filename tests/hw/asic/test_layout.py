@@ -187,14 +187,8 @@ def test_a_planted_fault_fails_the_command(
     assert (folder / "report.md").read_text().count("FAILED") == 1
 
 
-def test_a_gate_just_within_the_antenna_limit_gets_a_diode_and_new_wires(folder, monkeypatch):
-    """The router's violations are those of the last routing."""
-    monkeypatch.setenv("FAULT_NEAR_ANTENNAS", "1")
-    monkeypatch.setenv("FAULT_VIOLATIONS", "3")
-    (folder / "antennas.done").unlink()
-    assert main(["layout", BLOCK, f"--folder={folder}"]) == 1
-    assert "| the router's rules | 3 violations |" in (folder / "report.md").read_text()
-    limits = re.findall(r"ANTENNACUMAREARATIO (\d+)", (folder / "strict.lef").read_text())
+def test_the_router_keeps_room_in_the_antenna_limit_for_the_metal_of_a_pin(folder):
+    limits = re.findall(r"ANTENNACUMAREARATIO (\d+)", (folder / "layers.lef").read_text())
     assert limits[:5] == ["196"] * 5
 
 

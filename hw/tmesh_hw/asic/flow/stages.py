@@ -2,9 +2,9 @@
 
 ::
 
-    synthesis → place → clock → setup → hold → global → detail → antennas → extract
-                                                  │                            │
-                                   export, timing, simulation, power, artwork ←┘
+    synthesis → place → clock → setup → hold → global → detail → extract
+                                                  │                 │
+                        export, timing, simulation, power, artwork ←┘
 
 A routed layout then gets the views of a hard macro, and on request the foundry's DRC and LVS.
 A large block has the stage repeaters instead of setup. The foundry's margins add the stages slews,
@@ -198,9 +198,6 @@ class _Flow:
         if self._job.until == "global":
             return "estimated.spef"
         self._change_layout("detail", ["detail.json"])
-        if self._process.has_antenna_rules:
-            self._run_script("unpack", ["routed.def", "routed.guide"])
-            self._change_layout("antennas", ["antennas.json"])
         self._change_layout("extract", ["extracted.spef", "extract.json"])
         return "extracted.spef"
 

@@ -274,8 +274,7 @@ def _check_wires(job: LayoutJob, folder: Path) -> Iterator[LayoutCheck]:
     yield LayoutCheck(
         "nets", "all are routed" if is_routed else "some are not routed", bool(is_routed)
     )
-    last_routing = "antennas.json" if job.technology.has_antenna_rules else "detail.json"
-    (violations,) = read_figures(folder / last_routing, "violations")
+    (violations,) = read_figures(folder / "detail.json", "violations")
     yield LayoutCheck("the router's rules", f"{violations:,.0f} violations", violations == 0)
     if job.technology.has_antenna_rules:
         (antennas,) = read_figures(folder / "extract.json", "antennas")

@@ -47,8 +47,14 @@ proc count_in_file {path phrase} {
   return $count
 }
 
+# Return the LEF file of the layers. A process may replace this procedure, to tighten their rules.
+proc choose_layer_rules {lef} {
+  return $lef
+}
+
 proc read_netlist {} {
-  foreach lef $::lefs {
+  read_lef [choose_layer_rules [lindex $::lefs 0]]
+  foreach lef [lrange $::lefs 1 end] {
     read_lef $lef
   }
   read_verilog synthesised.v

@@ -10,7 +10,7 @@ proc route_in_detail {} {
 route_in_detail
 if {$diode ne ""} {
   # A new diode changes some wires, which may then become antennas themselves.
-  for {set round 0} {$round < 5 && [set antennas [check_antennas]]} {incr round} {
+  for {set round 0} {$round < 10 && [set antennas [check_antennas]]} {incr round} {
     show_progress "$antennas antennas get diodes"
     repair_antennas $diode -allow_congestion
     route_in_detail

@@ -25,6 +25,21 @@ set ties {sg13g2_tiehi/L_HI sg13g2_tielo/L_LO}
 set fillers {sg13g2_decap_8 sg13g2_decap_4 sg13g2_fill_2 sg13g2_fill_1}
 set unused_cells {sg13g2_lgcp_1 sg13g2_slgcp_1 sg13g2_sighold sg13g2_sdfbbp_1 sg13g2_dfrbp_*}
 
+# IHP's check of antennas also counts the metal of a cell's own pin, which adds up to 4 to a ratio.
+# The option -ratio_margin has no effect on a cumulative ratio, so the limit itself is lowered.
+proc choose_layer_rules {lef} {
+  set file [open $lef]
+  set rules [string map {
+    "ANTENNACUMAREARATIO 200 " "ANTENNACUMAREARATIO 196 "
+    "( 0 200 ) ( 0.159 200 )" "( 0 196 ) ( 0.159 196 )"
+  } [read $file]]
+  close $file
+  set file [open layers.lef w]
+  puts $file $rules
+  close $file
+  return layers.lef
+}
+
 proc add_tracks {} {
   foreach layer {Metal1 Metal2 Metal3 Metal4 Metal5} {
     make_tracks $layer -x_offset 0 -x_pitch 0.48 -y_offset 0 -y_pitch 0.42

@@ -13,6 +13,8 @@ proc add_margins {} {
 # ties come before the placement, or they would find no room where registers lie close together.
 set utilisation 41
 set density 0.62
+# Routing can take 0.09 ns from a hold slack in a block of 3 mm².
+set hold_margin 0.12
 
 proc add_early_cells {} {
   foreach tie $::ties {
