@@ -111,9 +111,11 @@ $(EXTRAS:%=$(VENV)/.%): $(VENV)/.%: requirements/%.lock $(VENV)/.run
 ##@ Develop
 
 # A new folder of tests/sw needs no entry here.
-LONG_TESTS := cli core/devices core/link legacy node poses/ros simulation
+LONG_TESTS := cli core/devices core/link node simulation
+ROBOTS := extras/robots/tests
 quick: setup ## the fast tests of the software
-	$(PYTEST) -m "not slow" tests/sw tests/test_imports.py $(LONG_TESTS:%=--ignore tests/sw/%)
+	$(PYTEST) -m "not slow" tests/sw tests/test_imports.py $(LONG_TESTS:%=--ignore tests/sw/%) \
+	  $(ROBOTS)/poses $(ROBOTS)/relax --ignore $(ROBOTS)/poses/ros
 
 lint: setup ## style and types
 	$(BIN)/ruff check .
@@ -185,7 +187,7 @@ TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_cam
   cli/test_fuse.py cli/report/test_bands.py simulation/campaigns/test_failures.py simulation/swarm/test_unused.py \
   fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py node/test_warm_up.py \
   node/network/test_zenoh.py core/link/test_link.py)
-lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml allows; TESTS=tests for all
+lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml allows; TESTS="tests extras" for all
 	$(BIN)/uv venv --quiet --clear --python $(PYTHON) $(LOWEST)
 	$(BIN)/uv pip install --quiet --python $(LOWEST) --resolution lowest-direct -r pyproject.toml --extra dev --extra robots --editable .
 	PATH="$(CURDIR)/$(LOWEST)/bin:$$PATH" $(LOWEST)/bin/python -m pytest -m "not slow" -W ignore::DeprecationWarning $(TESTS)
@@ -212,10 +214,10 @@ timing: setup fpga
 # Agents of *rounds* under SCHEDULES adversarial schedules.
 SCHEDULES ?= 20000
 schedules: setup
-	$(RUN) $(BIN)/python tests/sw/legacy/rounds/agent/schedules.py $(SCHEDULES)
+	$(RUN) $(BIN)/python extras/legacy/tests/sw/rounds/agent/schedules.py $(SCHEDULES)
 
 # Every schedule of four agents of *rounds* for ROUNDS rounds in which at most LATE messages are late.
 ROUNDS ?= 3
 LATE ?= 1
 exploration: setup
-	$(RUN) $(BIN)/python tests/sw/legacy/rounds/agent/exploration.py $(ROUNDS) $(LATE)
+	$(RUN) $(BIN)/python extras/legacy/tests/sw/rounds/agent/exploration.py $(ROUNDS) $(LATE)

@@ -15,7 +15,6 @@ from typer.main import get_command
 from tmesh.cli import app
 from tmesh.cli.lab import GROUPS
 from tmesh.consensus.genesis import SectionRules
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
@@ -30,6 +29,7 @@ from tmesh.simulation.swarm.subsets import Subset
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
 from tmesh_hw.ip import package
+from tmesh_legacy.rounds.rules import SwarmRules
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {

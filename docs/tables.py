@@ -92,7 +92,8 @@ def describe_processor(cpuinfo: Path = Path("/proc/cpuinfo")) -> str:
 def describe_commit(root: Path) -> str:
     """Name the present commit, with a + if the measured code has uncommitted changes."""
     commit = run_command("git rev-parse --short=10 HEAD", root).strip()
-    return commit + ("+" if run_command("git status --porcelain -- hw sim sw tests", root) else "")
+    changes = run_command("git status --porcelain -- hw sim sw extras tests", root)
+    return commit + ("+" if changes else "")
 
 
 def strip_figures(row: str) -> str:

@@ -25,13 +25,13 @@ from tmesh import Drift, Transaction, density, open_device, plan_interference
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL
-from tmesh.core.relax.golden.relax import relax as golden_relax
-from tmesh.core.relax.tuned.relax import relax as tuned_relax
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import DATAPATH
 from tmesh.core.tensor.operands import integers
 from tmesh.fusion import collapse, encode_evidence
-from tmesh_sim.poses.relax_operands import draw_operands
+from tmesh_robots.relax.golden.relax import relax as golden_relax
+from tmesh_robots.relax.tuned.relax import relax as tuned_relax
+from tmesh_robots.sim.relax_operands import draw_operands
 
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "aarch64"
@@ -86,12 +86,12 @@ def encode_cases() -> dict[str, list[str]]:
     """
     from tests.sw.fusion.builders import state_links
     from tests.sw.fusion.vectors import EVIDENCE
-    from tmesh.simulation.poses.false_ranges import falsify
-    from tmesh.simulation.poses.flights import draw_flight
     from tmesh_lab.experiments.colluders import ColluderMesh
     from tmesh_lab.experiments.meshes import draw_mesh
     from tmesh_lab.experiments.poses.worlds import draw_world
     from tmesh_lab.experiments.wide_meshes import draw_wide_mesh
+    from tmesh_robots.simulation.false_ranges import falsify
+    from tmesh_robots.simulation.flights import draw_flight
 
     measures = ("up", "position", "orientations")
     anchored = draw_flight(16, 1, blocked=0.2, heights=True, gps=0.75)
@@ -117,9 +117,9 @@ def encode_cases() -> dict[str, list[str]]:
 
 def encode_mission(*, anchored: bool) -> list[list[str]]:
     """Encode each tick's reports of a mission with a newcomer, a liar, and scales."""
-    from tmesh.simulation.poses.false_ranges import falsify
-    from tmesh.simulation.poses.flights import draw_flight
-    from tmesh.simulation.poses.mishaps import reboot
+    from tmesh_robots.simulation.false_ranges import falsify
+    from tmesh_robots.simulation.flights import draw_flight
+    from tmesh_robots.simulation.mishaps import reboot
 
     flight = draw_flight(7, 2, mission="formation", seconds=80, bias=0.1, heights=True)
     flight = reboot(falsify(flight, [6], "sudden-shift", 2, start=60), 0, 0, 35)
@@ -280,7 +280,8 @@ def compare_processors(options: list[str]) -> int:
     install_wheels()
     inputs = encode_inputs(options)
     ours = compute_all(inputs, tuned=False)
-    folders = f"{ROOT / 'sw'}:{ROOT / 'sim'}:{BUILD / 'wheels'}"
+    sources = (ROOT / top for top in ("sw", "sim", "extras/robots", "extras/legacy"))
+    folders = ":".join(map(str, (*sources, BUILD / "wheels")))
     paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
         emulate_python("-S", __file__, "--emulated"),

@@ -30,7 +30,7 @@ from tmesh_hw.tensor.level_memory import LEVEL
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
-PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "sw/**/*.md")
+PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "sw/**/*.md", "extras/**/*.md")
 PAGES = [page for pattern in PATTERNS for page in sorted(ROOT.glob(pattern))]
 TEXTS = {str(page.relative_to(ROOT)): page.read_text(encoding="utf-8") for page in PAGES}
 TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
@@ -120,9 +120,9 @@ def test_pages_name_only_things_that_exist() -> None:
     for page, text in TEXTS.items():
         if page == "CHANGELOG.md":
             continue
-        for name in re.findall(r"`(tmesh(?:_hw|_sim|_lab)?(?:\.\w+)+)`", text):
+        for name in re.findall(r"`(tmesh(?:_hw|_sim|_lab|_robots|_legacy)?(?:\.\w+)+)`", text):
             missing += [] if exists(name) else [(page, name)]
-        for path in re.findall(r"`((?:hw|sw|sim|tests|docs|examples)/[\w./-]+)`", text):
+        for path in re.findall(r"`((?:hw|sw|sim|extras|tests|docs|examples)/[\w./-]+)`", text):
             missing += [] if (ROOT / path).exists() else [(page, path)]
         for target, variable in re.findall(r"(?:`|    )make ([a-z]+)(?: ([A-Z]+)=)?", text):
             missing += [] if target in targets else [(page, f"make {target}")]
@@ -407,7 +407,9 @@ def test_the_table_of_mutants_has_the_results(monkeypatch: pytest.MonkeyPatch) -
 
 def test_sources_name_only_pages_that_exist() -> None:
     sources = [
-        path for folder in ("hw", "sim", "sw", "tests") for path in ROOT.glob(f"{folder}/**/*.py")
+        path
+        for folder in ("hw", "sim", "sw", "extras", "tests")
+        for path in ROOT.glob(f"{folder}/**/*.py")
     ]
     missing = [
         (source.name, page)

@@ -11,16 +11,10 @@ from pathlib import Path
 import networkx as nx
 import pytest
 
+from tests.sources import MODULES
 from tests.sw.node.links import find_free_port
 from tmesh.cli import main
 from tmesh.support.owners import find_owner
-
-ROOT = Path(__file__).parents[1]
-MODULES = {
-    ".".join(path.relative_to(ROOT / top).with_suffix("").parts).removesuffix(".__init__"): path
-    for top in ("hw", "sim", "sw")
-    for path in (ROOT / top).rglob("*.py")
-}
 
 
 def walk_statements(node: ast.AST) -> Iterator[ast.AST]:
@@ -56,13 +50,17 @@ def graph() -> nx.DiGraph:
     )
 
 
-#: The rooms, from the bottom up. `tmesh` itself is the entry point above them.
-ROOMS = (
+#: The layers, from the bottom up. `tmesh` itself is the entry point above them.
+LAYERS = (
     *("support", "core", "fusion", "consensus", "payments", "formats"),
-    *("node", "poses", "simulation", "cli", "legacy"),
+    *("node", "simulation", "cli"),
 )
 
-#: The only imports of a higher room, each inside of a function.
+#: The layer of each part of the application.
+ROBOTS = dict.fromkeys(("hw", "relax", "sim"), "core")
+ROBOTS |= {"poses": "node", "simulation": "simulation", "cli": "cli"}
+
+#: The only imports of a higher layer, each inside of a function.
 UPWARDS = {("tmesh.node.faults", "tmesh.simulation"), ("tmesh.cli.protocols", "tmesh_lab")}
 
 #: These export, check or measure older blocks beside the present ones. All other modules reach
@@ -78,11 +76,13 @@ def is_within(module: str, *packages: str) -> bool:
 
 
 def find_level(module: str) -> int:
-    """Return the position of a module's room. The gateware and its simulator count as `core`."""
+    """Return the position of a module's layer. The gateware and its simulator count as `core`."""
     if is_within(module, "tmesh_hw", "tmesh_sim"):
-        return ROOMS.index("core")
-    room = module.removeprefix("tmesh.").partition(".")[0]
-    return ROOMS.index(room) if room in ROOMS else len(ROOMS)
+        return LAYERS.index("core")
+    if module.startswith("tmesh_robots."):
+        return LAYERS.index(ROBOTS[module.split(".")[1]])
+    layer = module.removeprefix("tmesh.").partition(".")[0]
+    return LAYERS.index(layer) if layer in LAYERS else len(LAYERS)
 
 
 def list_importers(graph: nx.DiGraph, package: str, *exempt: str) -> set[str]:
@@ -91,9 +91,9 @@ def list_importers(graph: nx.DiGraph, package: str, *exempt: str) -> set[str]:
     return {name for name in importers if not is_within(name, package, *exempt)}
 
 
-def test_the_package_has_only_its_rooms() -> None:
+def test_the_package_has_only_its_layers() -> None:
     children = {name.split(".")[1] for name in MODULES if name.startswith("tmesh.")}
-    assert children == {*ROOMS, "__main__"}
+    assert children == {*LAYERS, "__main__"}
 
 
 def test_no_module_imports_itself_through_others(graph) -> None:
@@ -101,23 +101,20 @@ def test_no_module_imports_itself_through_others(graph) -> None:
     assert [group for group in nx.strongly_connected_components(graph) if len(group) > 1] == []
 
 
-def test_a_room_imports_only_those_below_it_and_legacy_is_a_leaf(graph) -> None:
-    live = [(name, other) for name, other in graph.edges if ".legacy" not in name]
-    assert {name for name, other in live if ".legacy" in other} == REACH_LEGACY
+def test_a_layer_imports_only_those_below_it_and_legacy_is_a_leaf(graph) -> None:
+    live = [(name, other) for name, other in graph.edges if "legacy" not in name]
+    assert {name for name, other in live if "legacy" in other} == REACH_LEGACY
     upwards = {
         (name, other)
         for name, other in live
-        if find_level(other) > find_level(name) and other != "tmesh" and ".legacy" not in other
-        if not any(name == own and is_within(other, room) for own, room in UPWARDS)
+        if find_level(other) > find_level(name) and other != "tmesh" and "legacy" not in other
+        if not any(name == own and is_within(other, layer) for own, layer in UPWARDS)
     }
     assert upwards == set()
 
 
 #: Tools that measure or check the blocks of all owners, and so need all folders. So does the lab.
-COMPARE_OWNERS = {
-    "tmesh_hw.asic.operands",
-    *("tmesh_sim.asic_engine", "tmesh_sim.batches", "tmesh_sim.engine_cycles"),
-}
+COMPARE_OWNERS = {"tmesh_hw.asic.operands", "tmesh_sim.batches"}
 
 
 def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
@@ -156,15 +153,15 @@ def test_a_table_loads_the_names_that_type_checkers_see_and_no_other(table) -> N
     assert not hasattr(module, "nothing")
 
 
-#: The parts of `tmesh.poses.trails`, from the bottom up. Its other modules lie above them.
+#: The parts of `tmesh_robots.poses.trails`, from the bottom up. Its other modules lie above them.
 TRAIL_PARTS = "messages frontend graph solver integrity acquisition tracking"
 
 
 def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
-    parts = [f"tmesh.poses.trails.{part}" for part in TRAIL_PARTS.split()]
+    parts = [f"tmesh_robots.poses.trails.{part}" for part in TRAIL_PARTS.split()]
     for level, part in enumerate(parts, 1):
         imports = {other for name, other in graph.edges if is_within(name, part)}
-        imports = {other for other in imports if is_within(other, "tmesh.poses.trails")}
+        imports = {other for other in imports if is_within(other, "tmesh_robots.poses.trails")}
         assert imports
         assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
 
@@ -174,30 +171,31 @@ def test_only_commands_reach_the_lab(graph) -> None:
     assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols"}
 
 
-@pytest.mark.parametrize("room", ["tmesh.consensus", "tmesh.legacy.rounds.agent"])
-def test_agents_import_no_device_network_clock_or_randomness(room: str) -> None:
+@pytest.mark.parametrize("layer", ["tmesh.consensus", "tmesh_legacy.rounds.agent"])
+def test_agents_import_no_device_network_clock_or_randomness(layer: str) -> None:
     unwanted = ("asyncio", "os", "random", "socket", "subprocess", "threading", "time")
     unwanted += ("tmesh.core.devices", "tmesh.node", "tmesh.simulation")
-    names = [name for name in MODULES if is_within(name, room)]
+    names = [name for name in MODULES if is_within(name, layer)]
     imports = {(name, other) for name in names for other in imported(name, MODULES[name])}
     assert {pair for pair in imports if is_within(pair[1], *unwanted)} == set()
 
 
-#: The modules of all rooms but `legacy`. The bridge to ROS 2 needs an extra.
+#: The modules of the host, without legacy. The bridge to ROS 2 needs an extra.
 PRODUCT = [
     name
     for name in MODULES
-    if is_within(name, *(f"tmesh.{room}" for room in ROOMS[:-1])) and ".ros." not in name
+    if is_within(name, *(f"tmesh.{layer}" for layer in LAYERS), "tmesh_robots")
+    if not is_within(name, "tmesh_robots.hw", "tmesh_robots.sim") and ".ros." not in name
 ]
 
-#: Programs, each with the rooms that it must not load besides `legacy` and the lab.
+#: Programs, each with the layers that it must not load besides `legacy` and the lab.
 PROGRAMS = {
     "gossip": (
         """
 from tmesh.cli import main
 assert main(["run", "gossip", "--json", "run.json", "--picture", "run.svg"]) == 0
 """,
-        ("poses", "core.relax", "simulation.poses", "cli.poses", "node.node"),
+        ("robots", "node.node"),
     ),
     "arrays": (
         """
@@ -205,7 +203,7 @@ import numpy as np
 assert tmesh.find_frames([[0, 1], [1, 2], [0, 2]], [np.eye(3)] * 3).granted.all()
 tmesh.open_device("model").evolve_pairs(np.eye(4), [np.eye(2) / 2] * 2, [[0, 1]], 200)
 """,
-        ("poses", "core.relax", "consensus", "formats", "node", "simulation", "cli"),
+        ("robots", "consensus", "formats", "node", "simulation", "cli"),
     ),
     "fuse": (
         """
@@ -216,7 +214,7 @@ assert tmesh.fuse([seen] * 4).backed
     ),
     "trail": (
         """
-from tmesh.poses.trails.sample import record_sample
+from tmesh_robots.poses.trails.sample import record_sample
 assert tmesh.fuse(record_sample(), faults=1).value is not None
 """,
         ("consensus", "node", "simulation", "cli"),
@@ -237,7 +235,7 @@ asyncio.run(decide())
 scenario = tmesh.Scenario(agents=4, device="model", question={"kind": "point"})
 assert tmesh.run(scenario).decided
 """,
-        ("poses", "node.node", "cli"),
+        ("robots", "node.node", "cli"),
     ),
     "every module": (
         f"""
@@ -249,31 +247,36 @@ for name in {PRODUCT}:
 }
 
 
+def name_package(layer: str) -> str:
+    return "tmesh_robots" if layer == "robots" else f"tmesh.{layer}"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_a_program_loads_only_the_rooms_that_it_needs(name, tmp_path, monkeypatch):
+def test_a_program_loads_only_the_layers_that_it_needs(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main(["node", "init", "robot", "--address", f"127.0.0.1:{find_free_port()}"]) == 0
     assert main(["genesis", "robot/member.json", "--output", "robot/swarm.json"]) == 0
-    program, rooms = PROGRAMS[name]
+    program, layers = PROGRAMS[name]
     program = f"import asyncio, importlib, sys, tmesh\n{program}\nprint(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     unwanted = [
         "tmesh_lab",
-        "tmesh.legacy",
-        "tmesh_hw.legacy",
-        *(f"tmesh.{room}" for room in rooms),
+        "tmesh_legacy",
+        *(name_package(layer) for layer in layers),
     ]
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
     # A node checks its bits for frames, whose default arithmetic is the older one.
-    loaded -= {module for module in loaded if name == "node" and ".legacy.frames" in module}
-    assert loaded <= ({"tmesh.legacy"} if name == "node" else set())
+    loaded -= {module for module in loaded if name == "node" and "_legacy.frames" in module}
+    assert loaded <= ({"tmesh_legacy"} if name == "node" else set())
 
 
 @pytest.mark.slow
 def test_importing_legacy_changes_no_class_or_function_of_the_product() -> None:
-    legacy = [name for name in MODULES if is_within(name, "tmesh.legacy")]
+    gateware = "tmesh_legacy.hw", "tmesh_legacy.sim"
+    legacy = [name for name in MODULES if is_within(name, "tmesh_legacy")]
+    legacy = [name for name in legacy if not is_within(name, *gateware)]
     program = f"""
 import importlib, inspect
 def list_members():
@@ -291,7 +294,7 @@ assert list_members() == before
 
 def test_public_classes_outside_legacy_have_distinct_names() -> None:
     """The classes of ROS messages bear the names that ROS gives them."""
-    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh_sim.legacy", "tmesh.poses.ros.messages")
+    exempt = "tmesh_legacy", "tmesh_robots.poses.ros.messages"
     homes = collections.defaultdict(set)
     for name, path in MODULES.items():
         for node in ast.parse(path.read_text(encoding="utf-8")).body:

@@ -11,12 +11,13 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from tests.sources import MODULES
 from tmesh.support.extras import EXTRAS
 
 ROOT = Path(__file__).parents[1]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 GROUPS = {"": PROJECT["dependencies"], **PROJECT["optional-dependencies"]}
-SOURCES = [path for top in ("hw", "sim", "sw") for path in (ROOT / top).rglob("*.py")]
+SOURCES = list(MODULES.values())
 
 #: Names of the standard library that Python 3.11 lacks on macOS.
 LINUX_ONLY = re.compile(

@@ -9,16 +9,16 @@ from pathlib import Path
 
 import pytest
 
+from tests.sources import TOPS
 from tests.sw.node.links import find_free_port
 from tmesh.simulation import pose_names
-from tmesh.simulation.poses.false_ranges import TRAIL_LIES
-from tmesh.simulation.poses.false_worlds import MAP_LIES
-from tmesh.simulation.poses.missions import MISSIONS
-from tmesh.simulation.poses.motions import MOTIONS
 from tmesh.support.owners import OWNERS
+from tmesh_robots.simulation.false_ranges import TRAIL_LIES
+from tmesh_robots.simulation.false_worlds import MAP_LIES
+from tmesh_robots.simulation.missions import MISSIONS
+from tmesh_robots.simulation.motions import MOTIONS
 
 ROOT = Path(__file__).parents[1]
-TOPS = {"tmesh": "sw", "tmesh_hw": "hw", "tmesh_sim": "sim", "tmesh_lab": "sim"}
 
 
 def locate_package(package):
@@ -33,6 +33,10 @@ def trunk(tmp_path_factory):
     shutil.copy(ROOT / "Makefile", copy)
     for package in OWNERS:
         shutil.rmtree(copy / locate_package(package))
+    # An editable install would still find the deleted packages in the checkout.
+    extras = str(ROOT / "extras")
+    program = f"import sys; sys.path[:] = [p for p in sys.path if not p.startswith({extras!r})]"
+    (copy / "sw/sitecustomize.py").write_text(program, encoding="utf-8")
     return copy
 
 
@@ -105,6 +109,11 @@ def test_a_mission_fails_in_one_line(trunk):
     (line,) = (line for line in done.stderr.splitlines() if not line.startswith("make"))
     assert done.returncode != 0
     assert "lacks the application folders" in line
+
+
+def test_the_old_paths_of_a_deleted_extra_are_plainly_missing(trunk):
+    program = "import tmesh; assert not any(hasattr(tmesh, name) for name in ('poses', 'legacy'))"
+    subprocess.run([sys.executable, "-c", program], env=build_environment(trunk), check=True)
 
 
 def test_the_names_in_scenarios_are_those_of_the_applications_tables():

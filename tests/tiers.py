@@ -14,6 +14,9 @@ from pathlib import Path
 import pytest
 
 TESTS = Path(__file__).parent
+ROBOTS = "../extras/robots/tests"
+LEGACY = "../extras/legacy/tests"
+LAB = "../extras/lab/tests"
 
 #: The tests of `make test`: folders, files, and single tests as ``file::name``.
 COMMISSION = (
@@ -63,12 +66,12 @@ COMMISSION = (
 
 #: For each tier, its files and folders by the folder that holds them.
 _TABLE = {
-    # The default arithmetic needs sw/legacy/frames, so CI runs those tests.
-    "slow": {".": "compat lab sw/legacy"},
+    # The default arithmetic needs legacy's frames, so CI runs those tests.
+    "slow": {".": f"compat {LAB} {LEGACY}"},
     "long": {
-        ".": "hw/legacy lab/legacy proofs/legacy sim/legacy",
-        "lab": "test_baselines.py",
-        "sw/legacy": "ledger resident rounds test_monogamy.py test_questions_on_cores.py "
+        LAB: "legacy test_baselines.py",
+        LEGACY: "hw proofs sim",
+        f"{LEGACY}/sw": "ledger resident rounds test_monogamy.py test_questions_on_cores.py "
         "test_sheaf.py",
     },
 }
@@ -76,25 +79,20 @@ _TABLE = {
 #: The slow tests of these files and folders are long. They concern only the application, of which
 #: CI runs most quick tests, the pinned bits, the ROS 2 bridge, the examples and `make mission`.
 _APPLICATION = {
-    ".": "compat/test_trail_programs.py examples/test_flight.py hw/relax",
-    "proofs": "test_geometry_hazards.py test_relax.py test_spectra.py",
-    "lab": "test_kalman_bank.py test_maps.py test_speedup_trails.py test_tracking.py "
+    ROBOTS: "cli hw proofs relax simulation poses/bags poses/logs poses/maps poses/trails",
+    LAB: "test_kalman_bank.py test_maps.py test_speedup_trails.py test_tracking.py "
     "test_trail_oracles.py test_trail_speed.py test_trails.py",
-    "sw/cli": "test_fuse_calibration.py test_fuse_defaults.py test_fuse_logs.py test_fuse_maps.py "
-    "test_fuse_misread.py test_fuse_outputs.py test_fuse_tracking.py test_fuse_trails.py",
+    ".": "compat/test_trail_programs.py examples/test_flight.py",
     "sw/consensus/streams": "test_checkpoints.py test_tracks.py",
-    "sw/core": "devices/test_trail_boards.py geometry relax",
+    "sw/core": "devices/test_trail_boards.py geometry",
     "sw/node": "test_maps.py test_tracking.py test_trails.py",
-    "sw/poses": "bags logs maps trails",
-    "sw/simulation/swarm": "test_flights.py test_levels.py test_maps.py test_maps_on_cores.py "
-    "test_missions.py test_stream_scenarios.py test_trails.py test_trails_on_cores.py",
 }
-_PINNED_BITS = (TESTS / "sw/poses/trails/test_bits.py").resolve(strict=True)
+_PINNED_BITS = (TESTS / ROBOTS / "poses/trails/test_bits.py").resolve(strict=True)
 
 #: The application's numerics, whose quick tests add up to minutes. CI leaves them to the pinned
 #: bits. They are long but not slow, so `make quick` and `make mutants` still run them.
 _NUMERICS = {
-    (TESTS / "sw/poses" / name).resolve(strict=True)
+    (TESTS / ROBOTS / "poses" / name).resolve(strict=True)
     for name in (
         "maps",
         "trails/acquisition",

@@ -7,7 +7,7 @@ programs and swarms of earlier releases, and no other example uses it.
 import dataclasses
 
 import tmesh
-from tmesh.legacy.rounds.adversaries import Byzantine
+from tmesh_legacy.rounds.adversaries import Byzantine
 
 
 class Turncoat(Byzantine):

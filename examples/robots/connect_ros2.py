@@ -19,8 +19,8 @@ from tmesh.support.errors import TMeshError
 from tmesh.support.extras import suggest_install
 
 try:
-    from tmesh.poses.ros import messages as msg
-    from tmesh.poses.ros.dds import Participant, take_messages
+    from tmesh_robots.poses.ros import messages as msg
+    from tmesh_robots.poses.ros.dds import Participant, take_messages
 except ModuleNotFoundError as error:
     sys.exit(f"this example needs {error.name}: {suggest_install('ros')}")
 

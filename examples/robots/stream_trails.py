@@ -12,7 +12,7 @@ from pathlib import Path
 
 import tmesh
 from tmesh.node.testnet import folders
-from tmesh.simulation.poses.flights import draw_flight
+from tmesh_robots.simulation.flights import draw_flight
 
 #: A simulated flight stands in for the sensors. Each tick takes one second of it.
 FLIGHT = draw_flight(4, seed=1, seconds=40, heights=True)

@@ -9,12 +9,12 @@ The other packages are:
 
 - `numbers` and `blocks` hold the arithmetic, queues and memories that they are built from.
 - `matrix` and `eigen` have them in any format, for the other engines and for export.
-- `geometry` specialises them for maps, and `engine` feeds them from command packets.
-- `relax` is the optimiser for poses. It works on real vectors, and uses none of the four.
+- `engine` feeds them from command packets.
 - `link` and `ethernet` carry those packets between host and board.
 - `vendor`, `boards`, `synthesis` and `asic` build for an FPGA or an ASIC process.
 - `catalogue`, `export` and `ip` write Verilog for other designs.
-- `legacy` holds resident states, rounds, microcode, the older sweeps and the first eigensolver.
+
+The units for poses are in `tmesh_robots.hw`, and the older designs in `tmesh_legacy.hw`.
 """
 
 import tmesh  # noqa: F401 (it serves the old names of this package, too)

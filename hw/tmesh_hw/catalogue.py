@@ -30,18 +30,18 @@ _PLACES = {
     "eigensolver": "tmesh_hw.eigen:TriangleJacobi",
     "datapath": f"{__name__}:_build_datapath",
     # Trails and maps
-    "relax": "tmesh_hw.poses.relax_block:RelaxBlock",
-    "registration": "tmesh_hw.poses.registration_block:RegistrationBlock",
-    "gossip": "tmesh_hw.poses.gossip_block:GossipBlock",
+    "relax": "tmesh_robots.hw.poses.relax_block:RelaxBlock",
+    "registration": "tmesh_robots.hw.poses.registration_block:RegistrationBlock",
+    "gossip": "tmesh_robots.hw.poses.gossip_block:GossipBlock",
     # Arithmetic
     "complex-multiplier": "tmesh_hw.blocks:ComplexMultiply",
     "cordic": "tmesh_hw.blocks:Cordic",
     "normalise": "tmesh_hw.blocks:Normalise",
-    "quotient": "tmesh_hw.legacy.rounds.quotient:Quotient",
-    "square-root": "tmesh_hw.legacy.rounds.square_root:SquareRoot",
+    "quotient": "tmesh_legacy.hw.rounds.quotient:Quotient",
+    "square-root": "tmesh_legacy.hw.rounds.square_root:SquareRoot",
     # Resident states and rounds
-    "pauli-lane": "tmesh_hw.legacy.resident:PatientLane",
-    "auditor": "tmesh_hw.legacy.rounds:Auditor",
+    "pauli-lane": "tmesh_legacy.hw.resident:PatientLane",
+    "auditor": "tmesh_legacy.hw.rounds:Auditor",
 }
 
 

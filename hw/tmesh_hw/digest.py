@@ -2,11 +2,10 @@
 
 import hashlib
 from importlib.metadata import version
-from importlib.resources import files
-from pathlib import Path
 
 from tmesh.core.config import CoreConfig
 from tmesh.support.files import digest_sources
+from tmesh.support.owners import locate_sources
 
 #: Packages whose version may change the Verilog.
 TOOLS = ("amaranth", "pyosys")
@@ -17,14 +16,16 @@ SOURCES = (
     "tmesh/core/isa",
     "tmesh/core/tensor/commands.py",
     "tmesh/core/tensor/golden",
-    "tmesh/core/relax/commands.py",
-    "tmesh/core/relax/golden",
     "tmesh/core/geometry/commands.py",
     "tmesh/core/geometry/golden",
     "tmesh/core/numeric",
     "tmesh/core/config.py",
-    "tmesh/legacy/resident",
-    "tmesh/legacy/sweeps",
+    "tmesh_robots/hw",
+    "tmesh_robots/relax/commands.py",
+    "tmesh_robots/relax/golden",
+    "tmesh_legacy/hw",
+    "tmesh_legacy/resident",
+    "tmesh_legacy/sweeps",
 )
 
 
@@ -33,8 +34,6 @@ def build_digest(config: CoreConfig) -> int:
     digest = hashlib.sha256(repr(config.circuit).encode())
     for name in TOOLS:
         digest.update(f"{name} {version(name)}\n".encode())
-    for source in SOURCES:
-        package, _, part = source.partition("/")
-        if (path := Path(str(files(package)), part)).exists():  # the trunk may stand alone
-            digest_sources(digest, path)
+    for path in locate_sources(*SOURCES):
+        digest_sources(digest, path)
     return int.from_bytes(digest.digest()[:16], "little")

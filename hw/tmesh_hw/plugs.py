@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
-    from tmesh_hw.geometry.folded_datapath import FoldedDatapath
-    from tmesh_hw.geometry.link_datapath import LinkDatapath
-    from tmesh_hw.poses.geometry_port import GeometryPort
-    from tmesh_hw.poses.record_reader import list_commands
+    from tmesh_robots.hw.geometry.folded_datapath import FoldedDatapath
+    from tmesh_robots.hw.geometry.link_datapath import LinkDatapath
+    from tmesh_robots.hw.poses.geometry_port import GeometryPort
+    from tmesh_robots.hw.poses.record_reader import list_commands
 else:
     _SOURCES = {
-        "tmesh_hw.geometry.folded_datapath": "FoldedDatapath",
-        "tmesh_hw.geometry.link_datapath": "LinkDatapath",
-        "tmesh_hw.poses.geometry_port": "GeometryPort",
-        "tmesh_hw.poses.record_reader": "list_commands",
+        "tmesh_robots.hw.geometry.folded_datapath": "FoldedDatapath",
+        "tmesh_robots.hw.geometry.link_datapath": "LinkDatapath",
+        "tmesh_robots.hw.poses.geometry_port": "GeometryPort",
+        "tmesh_robots.hw.poses.record_reader": "list_commands",
     }
     __getattr__ = load_on_demand(__name__, _SOURCES)

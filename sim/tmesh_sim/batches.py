@@ -13,12 +13,12 @@ from tmesh.core.isa.relax_records import COORDINATES, MIN_LINK_CYCLES, PUSH_CYCL
 from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Timed
 from tmesh_hw.export import simulation_verilog
+from tmesh_legacy.sim.sweep_commands import to_row
+from tmesh_robots.sim.geometry_packets import AGENTS, LINKS, to_sweep_rows
+from tmesh_robots.sim.relax_packets import draw_batches, to_unit_rows
 from tmesh_sim.engine_packets import packet
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
-from tmesh_sim.legacy.sweep_commands import to_row
 from tmesh_sim.payload_rows import ports
-from tmesh_sim.poses.geometry_packets import AGENTS, LINKS, to_sweep_rows
-from tmesh_sim.poses.relax_packets import draw_batches, to_unit_rows
 from tmesh_sim.vectors import BLOCKS, LARGE, vectors
 
 #: Pairs of probabilities that the input and the output stall in a cycle.

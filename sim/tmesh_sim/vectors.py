@@ -180,9 +180,9 @@ BLOCKS: dict[str, BlockBench] = {
     ),
     "spectra_port": commanded_bench(lambda f, _: EchoedSpectra(f=f), spectra_packets.draw_rows),
 }
-for _package in "tmesh_sim.poses", "tmesh_sim.legacy":
+for _package in "tmesh_robots", "tmesh_legacy":
     if is_present(_package):
-        BLOCKS |= pkgutil.resolve_name(f"{_package}.benches:BLOCKS")
+        BLOCKS |= pkgutil.resolve_name(f"{_package}.sim.benches:BLOCKS")
 
 LARGE = tuple(name for name, block in BLOCKS.items() if block.is_large)
 

@@ -34,7 +34,6 @@ if TYPE_CHECKING:
         find_frames,
         fuse,
     )
-    from tmesh.legacy.rounds.swarm.result import Result
     from tmesh.node.client import Client
     from tmesh.node.gluing import glue
     from tmesh.node.ledger.merging import merge
@@ -48,6 +47,7 @@ if TYPE_CHECKING:
         TMeshError,
         ToleranceExceeded,
     )
+    from tmesh_legacy.rounds.swarm.result import Result
 
 __all__ = [
     "Attitude",
@@ -99,7 +99,7 @@ _SOURCES = {
         "Attitude Choice Direction Drift Evidence Frames Fused Map Point Sensor Sightings Trail "
         "TrailMap Transaction find_frames fuse"
     ),
-    "tmesh.legacy.rounds.swarm.result": "Result",
+    "tmesh_legacy.rounds.swarm.result": "Result",
     "tmesh.node.client": "Client",
     "tmesh.node.gluing": "glue",
     "tmesh.node.ledger.merging": "merge",

@@ -1,17 +1,17 @@
 """Lists each module of each release with its public names, from git's history.
 
-As a script, it prints those that the installed package cannot load.
+`python -m tests.compat.released_names` prints those that the installed package cannot load.
 """
 
 import ast
 import collections
 import importlib
 import io
-import subprocess
+import re
 import tarfile
-from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
+from tests.sources import TOPS, archive_sources
+
 RELEASES = (
     *("e2e02b9", "28025b9", "c4705b8", "b462a5ac", "13e1bd15", "a4464efa"),
     *("88a200c2", "ba513708", "6b80fc9b", "0dec8ff3", "3da3ad1d", "9ef5dfa6", "87078b20"),
@@ -22,11 +22,12 @@ def list_names(releases=RELEASES):
     """Map each module to the public names that it has defined, or listed in `__all__`."""
     names = collections.defaultdict(set)
     for release in releases:
-        packed = subprocess.check_output(["git", "archive", release, "sw", "hw", "sim"], cwd=ROOT)
+        packed = archive_sources(release, TOPS.values())
         with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
             for file in archive:
-                if file.name.endswith(".py") and "__main__" not in file.name:
-                    module = ".".join(file.name[:-3].split("/")[1:]).removesuffix(".__init__")
+                source = re.search(r"/(tmesh\w*/.+)\.py$", file.name)
+                if source and "__main__" not in file.name:
+                    module = source[1].replace("/", ".").removesuffix(".__init__")
                     defined = list_definitions(ast.parse(archive.extractfile(file).read()))
                     names[module].update(name for name in defined if name[0] != "_")
     return names

@@ -16,19 +16,19 @@ import tmesh
 from tmesh import finality
 from tmesh.consensus.finality import Act, Vote
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.legacy.first_release.adversaries import Adversary
-from tmesh.legacy.first_release.scenario_keys import ADVICE
-from tmesh.legacy.ledger import Journal, KeySet
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.swarm.result import Result
-from tmesh.legacy.rounds.voter import Voter
 from tmesh.simulation.network import Channel, Mesh, Topology
 from tmesh.simulation.swarm import Scenario
 from tmesh.support.deprecation import Deprecated
 from tmesh.support.errors import InvalidInput
 from tmesh_hw import export, numbers, vendor
 from tmesh_hw.blocks import StreamRegister
-from tmesh_hw.legacy.resident import PauliLane
+from tmesh_legacy.first_release.adversaries import Adversary
+from tmesh_legacy.first_release.scenario_keys import ADVICE
+from tmesh_legacy.hw.resident import PauliLane
+from tmesh_legacy.ledger import Journal, KeySet
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.swarm.result import Result
+from tmesh_legacy.rounds.voter import Voter
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 

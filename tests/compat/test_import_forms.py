@@ -15,8 +15,8 @@ from tests.compat.test_surface import STRICT, run_python
 from tmesh.consensus.finality import Act, Certificate, ValueCertificate, Vote
 from tmesh.consensus.wire import KeySet
 from tmesh.core.devices import DEVICES
-from tmesh.legacy.rounds.decision import Decision
 from tmesh.node.members import Swarm
+from tmesh_legacy.rounds.decision import Decision
 
 
 def load_pickle(name):

@@ -12,8 +12,8 @@ import pytest
 import tmesh
 from tests.compat.beside.compare import has_release, unpack_release
 from tests.compat.test_transactions_beside_old_nodes import run_release
+from tests.ports import find_free_ports
 from tests.sw.node.ledger.books import make_swarm
-from tests.sw.poses.ros.ports import find_free_ports
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.node import testnet
 

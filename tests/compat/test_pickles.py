@@ -19,8 +19,8 @@ LATER_FIELDS = {
     "tmesh.formats:EvidenceTable": {"weights": {}},
     "tmesh.formats:ReadOptions": {"radios": {}},
     "tmesh.formats:TrailLog": {"anchors": {}, "guessed_down": set()},
-    "tmesh.poses.calibration.estimate:Calibration": {"hidden_scale": float("inf")},
-    "tmesh.poses.ros.settings:BridgeSettings": {"anchors": {}},
+    "tmesh_robots.poses.calibration.estimate:Calibration": {"hidden_scale": float("inf")},
+    "tmesh_robots.poses.ros.settings:BridgeSettings": {"anchors": {}},
 }
 
 

@@ -68,7 +68,7 @@ def test_an_old_scenario_with_states_gives_its_result_under_the_old_keys(run_tme
         assert new[key] == old[key], key
     assert new["accused"] == [liar["agent"] for liar in new["byzantine"]]
     assert 0 < new["heals"][0]["seconds"] < new["seconds"]
-    # sw/tmesh/legacy/first_release/README.md names these three.
+    # extras/legacy/tmesh_legacy/first_release/README.md names these three.
     changed = {"refused{}", "bytes.reconciliation", "bytes.history"}
     assert set(list_json_keys(old)) - set(list_json_keys(new)) == changed
 

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.released_names import ROOT, find_missing, list_names
+from tests.compat.released_names import find_missing, list_names
+from tests.sources import ROOT
 
 #: Inner modules and names whose code is gone. No release exported or documented them.
 REMOVED = set(Path(__file__).with_name("removed_names.txt").read_text(encoding="utf-8").split())
@@ -48,10 +49,16 @@ TYPED = """
 import tmesh
 from tmesh.core.devices.registration import Registration
 from tmesh.core.golden import bounds
+from tmesh.core.relax.golden.relax import relax
 from tmesh.formats import read_trails
 from tmesh.fusion import Reason
+from tmesh.legacy.ledger import Ledger
 from tmesh.node.ros.dds import Participant
+from tmesh.poses.trails.recipe import RECIPE
+from tmesh.simulation.poses import flights
+from tmesh_hw.geometry import Align
 from tmesh_hw.matrix import OperatorMac
+from tmesh_sim.engine_cycles import CountingDevice
 
 reveal_type(Registration)
 reveal_type(bounds.WEIGHT)
@@ -59,6 +66,12 @@ reveal_type(read_trails)
 reveal_type(Reason)
 reveal_type(Participant)
 reveal_type(OperatorMac)
+reveal_type(relax)
+reveal_type(Ledger)
+reveal_type(RECIPE)
+reveal_type(flights)
+reveal_type(Align)
+reveal_type(CountingDevice)
 reveal_type(tmesh.fuse([]).reasons[0])
 """
 

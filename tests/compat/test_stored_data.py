@@ -12,13 +12,13 @@ import pytest
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
-from tmesh.legacy.ledger import Equivocation, Event, InvalidSignature, Journal, KeySet, Kind, Ledger
-from tmesh.legacy.rounds.agent.proof import Proof
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.voter import Voter
 from tmesh.node.handover.seal import Seal
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import CorruptJournal, InvalidCertificate, InvalidInput, UnknownVersion
+from tmesh_legacy.ledger import Equivocation, Event, InvalidSignature, Journal, KeySet, Kind, Ledger
+from tmesh_legacy.rounds.agent.proof import Proof
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.voter import Voter
 
 KEYS, SIGNERS = KeySet.simulated(4, seed=5)
 OTHER_KEYS, _ = KeySet.simulated(4, seed=6)

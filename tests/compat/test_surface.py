@@ -172,5 +172,5 @@ def test_an_old_script_runs_its_command():
 
 
 def test_the_page_names_each_removed_module():
-    page = (ROOT / "sw/tmesh/legacy/first_release/README.md").read_text(encoding="utf-8")
+    page = (ROOT / "extras/legacy/tmesh_legacy/first_release/README.md").read_text(encoding="utf-8")
     assert [path for path in REMOVED if not re.search(rf"\b{path.split('.')[-1]}\b", page)] == []

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.poses.trails.graph.test_evidence import RADIO, RTK, Team
-from tests.sw.poses.trails.tracking.test_continuity import LoggedWorld, rebuild
+from extras.robots.tests.poses.trails.graph.test_evidence import RADIO, RTK, Team
+from extras.robots.tests.poses.trails.tracking.test_continuity import LoggedWorld, rebuild
 from tmesh.core.relax.commands import Framework
 from tmesh.poses.trails.messages.checkpoint import decode_checkpoint
 from tmesh.support.errors import InvalidInput

@@ -12,8 +12,8 @@ import pytest
 
 import tmesh
 from tests.compat.beside.compare import ROOT, has_release, unpack_release
+from tests.ports import find_free_ports
 from tests.sw.node.swarms import decide_all
-from tests.sw.poses.ros.ports import find_free_ports
 from tests.test_released import run_nodes
 from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.finality import ValueCertificate

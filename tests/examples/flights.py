@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
-from tests.sw.poses.ros.ports import find_free_ports
+from tests.ports import find_free_ports
 from tmesh_lab.commands.fusion import print_tables
 
 

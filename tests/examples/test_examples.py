@@ -20,9 +20,10 @@ from scipy.spatial.transform import RigidTransform, Rotation
 from scipy.stats import entropy
 
 import tmesh
+from extras.robots.tests.cli.test_fuse_maps import TRUTH
+from tests.ports import find_free_ports
 from tests.public_data import find_data
-from tests.sw.cli.test_fuse_maps import TRUTH
-from tests.sw.poses.ros.ports import find_free_ports
+from tests.sources import TOPS
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.consensus.finality import Certificate
 
@@ -339,7 +340,7 @@ def test_examples_import_by_todays_paths_and_only_the_older_ones_import_legacy()
     )
     for file, source in sources.items():
         for module in (module for module in list_imports(source) if module.startswith("tmesh")):
-            top = {"tmesh_hw": "hw", "tmesh_sim": "sim"}.get(module.partition(".")[0], "sw")
+            top = TOPS[module.partition(".")[0]]
             path = ROOT.joinpath(top, *module.split("."))
             assert (path / "__init__.py").exists() or path.with_suffix(".py").exists(), module
             assert "legacy" not in module or file.parent.name == "older", (file, module)

@@ -13,8 +13,8 @@ import pytest
 from scipy.spatial.distance import pdist
 
 import tmesh
+from tests.ports import find_free_ports
 from tests.public_data import find_data
-from tests.sw.poses.ros.ports import find_free_ports
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 

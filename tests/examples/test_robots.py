@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.sw.poses.ros.ports import find_free_domain, find_free_ports
+from tests.ports import find_free_domain, find_free_ports
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.slow

@@ -8,16 +8,22 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.spatial.transform import RigidTransform
 
-from tests.fuzz.test_logs import check_file
-from tests.fuzz.test_tables import RUNS, damage_sample
-from tests.sw.poses.bags.recordings import CUSTOM, Message, make_pose, make_transforms, write_bag
-from tests.sw.poses.bags.test_bag_trails import (
+from extras.robots.tests.poses.bags.recordings import (
+    CUSTOM,
+    Message,
+    make_pose,
+    make_transforms,
+    write_bag,
+)
+from extras.robots.tests.poses.bags.test_bag_trails import (
     NODES,
     make_nodes,
     make_odometry,
     make_range,
     make_tree,
 )
+from tests.fuzz.test_logs import check_file
+from tests.fuzz.test_tables import RUNS, damage_sample
 from tmesh.formats import ReadOptions, read_trails
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.support.errors import InvalidInput

@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from tests.fuzz.test_tables import RUNS, damage_sample
 from tmesh.formats import ReadOptions, read_questions
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.poses.replay import read_log
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.replay import read_log
 
 FUZZ = settings(max_examples=RUNS)
 

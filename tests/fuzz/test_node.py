@@ -28,8 +28,6 @@ from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
-from tmesh.legacy.rounds.agent.message import VERSION
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.control import Control
 from tmesh.node.handover.seal import Seal
 from tmesh.node.home import SETTINGS, Home
@@ -39,6 +37,8 @@ from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys
 from tmesh.payments import Output, Transfer
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.agent.message import VERSION
+from tmesh_legacy.rounds.rules import RULES
 
 from .test_parsers import BOMBS, RUNS, inputs, limited
 

@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.legacy.first_release.library_files import describe_library_journal, verify_library_file
-from tmesh.legacy.first_release.states_file import read_bloch_vectors
 from tmesh.node.storage import Journal
 from tmesh.node.storage.journal import stored
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.first_release.library_files import describe_library_journal, verify_library_file
+from tmesh_legacy.first_release.states_file import read_bloch_vectors
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "30"))

@@ -37,8 +37,17 @@ from tmesh.core.isa.frames import Kind as FrameKind
 from tmesh.core.link import Decoder, Frame, encode
 from tmesh.core.link.framing import Header, append_crc
 from tmesh.core.link.udp import decode_datagram, encode_datagrams
-from tmesh.legacy.ledger import Equivocation, Event, Kind, Ledger
-from tmesh.legacy.rounds.agent import (
+from tmesh.node.cards import link_key
+from tmesh.node.members import Member, Swarm
+from tmesh.node.network.exchange import Exchange
+from tmesh.node.network.parts import WHOLE, Receiver, Sender
+from tmesh.node.storage import Journal
+from tmesh.simulation.campaigns import Store
+from tmesh.simulation.studies.study import Study
+from tmesh.simulation.swarm import Scenario, tables
+from tmesh.support.errors import FileError, InvalidInput, InvalidMessage, TMeshError
+from tmesh_legacy.ledger import Equivocation, Event, Kind, Ledger
+from tmesh_legacy.rounds.agent import (
     Agent,
     Compute,
     Effect,
@@ -50,21 +59,12 @@ from tmesh.legacy.rounds.agent import (
     evaluate,
     message,
 )
-from tmesh.legacy.rounds.agent.opinion import Opinions
-from tmesh.legacy.rounds.agent.proof import Kind as Fraud
-from tmesh.legacy.rounds.agent.records import Record, RecordKind
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.rules import SwarmRules
-from tmesh.legacy.rounds.voter import Summary, Voter, pack, unpack
-from tmesh.node.cards import link_key
-from tmesh.node.members import Member, Swarm
-from tmesh.node.network.exchange import Exchange
-from tmesh.node.network.parts import WHOLE, Receiver, Sender
-from tmesh.node.storage import Journal
-from tmesh.simulation.campaigns import Store
-from tmesh.simulation.studies.study import Study
-from tmesh.simulation.swarm import Scenario, tables
-from tmesh.support.errors import FileError, InvalidInput, InvalidMessage, TMeshError
+from tmesh_legacy.rounds.agent.opinion import Opinions
+from tmesh_legacy.rounds.agent.proof import Kind as Fraud
+from tmesh_legacy.rounds.agent.records import Record, RecordKind
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.rules import SwarmRules
+from tmesh_legacy.rounds.voter import Summary, Voter, pack, unpack
 
 #: Inputs of each parser; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "150"))

@@ -11,16 +11,16 @@ from hypothesis import strategies as st
 
 from tmesh import InvalidInput
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.poses.ros.settings import BridgeSettings, parse_domain
-from tmesh.poses.topics.ranges import RangeRules, parse_pairs
-from tmesh.poses.topics.transforms import TransformBuffer
+from tmesh_robots.poses.ros.settings import BridgeSettings, parse_domain
+from tmesh_robots.poses.topics.ranges import RangeRules, parse_pairs
+from tmesh_robots.poses.topics.transforms import TransformBuffer
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
-from tmesh.poses.ros import messages as msg
-from tmesh.poses.ros.recorder import TrailRecorder
-from tmesh.poses.ros.sightings import SightingBuffer
-from tmesh.poses.ros.translator import Translator
+from tmesh_robots.poses.ros import messages as msg
+from tmesh_robots.poses.ros.recorder import TrailRecorder
+from tmesh_robots.poses.ros.sightings import SightingBuffer
+from tmesh_robots.poses.ros.translator import Translator
 
 #: `make fuzz` sets the number of inputs, and a seed.
 FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))

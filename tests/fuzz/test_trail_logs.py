@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from tests.fuzz.test_tables import RUNS, damage_sample
 from tmesh.formats import ReadOptions, read_trails
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.poses.logs.files import find_trails
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.logs.files import find_trails
 
 SPATIAL = " ".join("1" if column == row else "0" for row in range(6) for column in range(row, 6))
 

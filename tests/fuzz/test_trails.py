@@ -10,8 +10,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from tests.fuzz.test_fusion import damage_bytes
-from tests.sw.poses.trails.messages.test_formats import (
+from extras.robots.tests.poses.trails.messages.test_formats import (
     CHART,
     ROWS,
     TAILS,
@@ -21,13 +20,14 @@ from tests.sw.poses.trails.messages.test_formats import (
     write_checkpoint,
     write_value,
 )
+from tests.fuzz.test_fusion import damage_bytes
 from tmesh import InvalidInput, Trail, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
 from tmesh.fusion.reports import decode_report
-from tmesh.poses.trails.messages.checkpoint import Checkpoint, decode_checkpoint
-from tmesh.poses.trails.sample import record_sample
-from tmesh.simulation.poses.flights import draw_flight
+from tmesh_robots.poses.trails.messages.checkpoint import Checkpoint, decode_checkpoint
+from tmesh_robots.poses.trails.sample import record_sample
+from tmesh_robots.simulation.flights import draw_flight
 
 #: `make fuzz` sets the number of inputs, and a seed.
 FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))

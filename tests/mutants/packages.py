@@ -26,6 +26,13 @@ from tmesh.support.errors import ToolError
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "build" / "mutants"
 
+#: The packages that can get mutants.
+SOURCES = (
+    ROOT / "sw/tmesh",
+    ROOT / "extras/robots/tmesh_robots",
+    ROOT / "extras/legacy/tmesh_legacy",
+)
+
 #: A text in a line of Python.
 TEXT = re.compile(r'f?"[^"]*"')
 
@@ -35,8 +42,9 @@ KERNEL = re.compile(r"@(?:compiled|inlined)\n(?=def (\w+))")
 
 @dataclasses.dataclass(frozen=True)
 class Package:
-    """files: patterns below sw. tests: the package's own ones. wider: tests of its users.
+    """The mutants of some `files`, which a pattern names from their top-level package on.
 
+    tests: the package's own ones. wider: tests of its users.
     skipped: parts of the names of own tests that are slow or start a process.
     spared: files without mutants.
     kernels: only compiled functions get mutants, and they run as plain Python.
@@ -70,10 +78,11 @@ NODE_TESTS = (
 PACKAGES = {
     "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
     "golden": Package(
-        "tmesh/core/*/golden/*",
+        "tmesh*/golden/*",
         (
             "tests/hw/blocks/test_blocks.py",
-            *(f"tests/sw/core/{unit}/test_golden.py" for unit in ("relax", "geometry")),
+            "extras/robots/tests/relax/test_golden.py",
+            "tests/sw/core/geometry/test_golden.py",
             *(
                 f"tests/sw/core/tensor/test_{name}.py"
                 for name in ("jacobi", "limits", "real_jacobi", "sweeps")
@@ -85,7 +94,7 @@ PACKAGES = {
             "tests/sw/fusion/test_robust_mean.py",
             "tests/sw/core/devices/test_devices.py",
             "tests/hw/eigen/test_eigen.py",
-            "tests/lab/test_accuracy.py",
+            "extras/lab/tests/test_accuracy.py",
         ),
         skipped=("verilated_core_gives_the_bits_of_the_model",),
     ),
@@ -97,7 +106,11 @@ PACKAGES = {
     ),
     "kernels": Package(
         "tmesh/fusion/*",
-        ("tests/sw/fusion/sheaf", "tests/sw/poses/maps", "tests/sw/fusion/test_same_bits.py"),
+        (
+            "tests/sw/fusion/sheaf",
+            "extras/robots/tests/poses/maps",
+            "tests/sw/fusion/test_same_bits.py",
+        ),
         skipped=("test_maps", "test_reports"),  # whole swarms take minutes without Numba
         kernels=True,
     ),
@@ -120,14 +133,14 @@ PACKAGES = {
             "tmesh/node/testnet.py",
         ),
     ),
-    "agent": Package("tmesh/legacy/rounds/agent/*", ("tests/sw/legacy/rounds/agent",)),
+    "agent": Package("tmesh_legacy/rounds/agent/*", ("extras/legacy/tests/sw/rounds/agent",)),
     "resident": Package(
-        "tmesh/legacy/resident/*",
-        ("tests/sw/legacy/resident",),
+        "tmesh_legacy/resident/*",
+        ("extras/legacy/tests/sw/resident",),
         skipped=("verilat", "netlist", "model_and_core"),
     ),
-    "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
-    "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
+    "ledger": Package("tmesh_legacy/ledger/*", ("extras/legacy/tests/sw/ledger",)),
+    "sheaf": Package("tmesh_legacy/sheaf/*", ("extras/legacy/tests/sw/test_sheaf.py",)),
 }
 
 #: Everything that a command may name: the packages, and some of their folders with their tests.
@@ -137,10 +150,12 @@ NAMED = PACKAGES | {
     )
     for name in ("wire", "genesis", "finality", "sections", "streams")
 }
-NAMED["maps"] = Package("tmesh/poses/maps/*", ("tests/sw/poses/maps",), skipped=("verilated_core",))
+NAMED["maps"] = Package(
+    "tmesh_robots/poses/maps/*", ("extras/robots/tests/poses/maps",), skipped=("verilated_core",)
+)
 NAMED["trails"] = Package(
-    "tmesh/poses/trails/*",
-    ("tests/sw/poses/trails",),
+    "tmesh_robots/poses/trails/*",
+    ("extras/robots/tests/poses/trails",),
     skipped=("verilated_core", "random_missions"),
 )
 NAMED["node-streams"] = Package(
@@ -214,17 +229,19 @@ def _stage(name: str) -> Path:
     shutil.rmtree(stage, ignore_errors=True)
     # mutmut changes the sources, so tests of their text would fail.
     without = shutil.ignore_patterns("__pycache__", "test_source.py")
-    for source, target in (("sw/tmesh", "tmesh"), ("tests", "tests"), ("docs", "docs")):
-        shutil.copytree(ROOT / source, stage / target, ignore=without)
-    too_slow = "long" if "/legacy/" in package.files else "slow"  # all tests of legacy are slow
+    for source in SOURCES:
+        shutil.copytree(source, stage / source.name, ignore=without)
+    for folder in ROOT / "docs", ROOT / "tests", *ROOT.glob("extras/*/tests"):
+        shutil.copytree(folder, stage / folder.relative_to(ROOT), ignore=without)
+    too_slow = "long" if "legacy" in package.files else "slow"  # all tests of legacy are slow
     selection = [*package.tests, "-m", f"not {too_slow}"]
     if package.skipped:
         selection += ["-k", f"not ({' or '.join(package.skipped)})"]
     settings = {
-        "source_paths": ["tmesh"],
+        "source_paths": [source.name for source in SOURCES],
         "only_mutate": [package.files],
         "do_not_mutate": list(package.spared),
-        "also_copy": ["docs", "conftest.py"],
+        "also_copy": ["docs", "extras", "conftest.py"],
         "disable_mutation_types": ["string"],
         "pytest_add_cli_args_test_selection": selection,
         "timeout_multiplier": 4.0,
@@ -233,7 +250,8 @@ def _stage(name: str) -> Path:
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     text = "\n".join([project, "[tool.mutmut]", *lines, ""])
     (stage / "pyproject.toml").write_text(text, encoding="utf-8")
-    shutil.copy(Path(__file__).with_name("forget.py"), stage / "conftest.py")
+    hooks = ROOT / "conftest.py", Path(__file__).with_name("forget.py")
+    (stage / "conftest.py").write_bytes(b"\n".join(map(Path.read_bytes, hooks)))
     return stage
 
 

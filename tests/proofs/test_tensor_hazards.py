@@ -8,7 +8,7 @@ from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import data
 
-from tests.proofs.test_geometry_hazards import choose_constant, plant_fault
+from tests.proofs.hazards import choose_constant, plant_fault
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.scheduler import StepScheduler

@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 from tmesh.core.tensor.golden import reference
-from tmesh.legacy.resident import pauli
 from tmesh_hw.export import TOP, simulation_verilog, verilog
+from tmesh_legacy.resident import pauli
+from tmesh_legacy.sim import rate
+from tmesh_legacy.sim.engine_packets import engine_config
 from tmesh_sim.benches import runner
 from tmesh_sim.benches.runner import BENCHES, run
-from tmesh_sim.legacy import rate
-from tmesh_sim.legacy.engine_packets import engine_config
 from tmesh_sim.vectors import cases
 
 #: The benches of `make test`: the tensor engine's four blocks. tests/hw checks every block without

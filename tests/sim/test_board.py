@@ -23,11 +23,11 @@ from tmesh.core.devices.link import SerialDevice
 from tmesh.core.isa.frames import Kind
 from tmesh.core.isa.packets import VERSION
 from tmesh.core.link import Decoder, Frame, encode
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders
 from tmesh.support.errors import EngineError
+from tmesh_legacy.rounds.rules import RULES
 from tmesh_sim import bad_wire
 from tmesh_sim.board import SimulatedBoard
 

@@ -1,1 +1,1 @@
-"""The core as an ASIC: estimates after placement, and routed layouts in `flow`."""
+"""The core as an ASIC: standard cells, their netlists, and routed layouts in `flow`."""

@@ -12,19 +12,19 @@ from tmesh.core.tensor.commands import FRACTION
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh.core.tensor.golden.reference import partial_swap
-from tmesh.legacy.resident import pauli
 from tmesh_hw.blocks import ComplexMultiply, Cordic
 from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
 from tmesh_hw.ip.tensor import TensorJacobiBlock, TensorKroneckerBlock, TensorMacBlock
-from tmesh_hw.legacy.resident import PatientLane
-from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
-from tmesh_hw.poses.asic_ring import LINK_ROWS, build_ring
-from tmesh_hw.poses.gossip_block import GossipBlock
-from tmesh_hw.poses.registration_block import RegistrationBlock
-from tmesh_hw.poses.relax_block import RelaxBlock
+from tmesh_legacy.hw.resident import PatientLane
+from tmesh_legacy.hw.rounds import Auditor
+from tmesh_legacy.resident import pauli
+from tmesh_robots.hw.poses.asic_ring import LINK_ROWS, build_ring
+from tmesh_robots.hw.poses.gossip_block import GossipBlock
+from tmesh_robots.hw.poses.registration_block import RegistrationBlock
+from tmesh_robots.hw.poses.relax_block import RelaxBlock
 from tmesh_sim.harness import VerilatedCore
 from tmesh_sim.operands import hermitian, spectra
 from tmesh_sim.payload_rows import fields, ports, rows

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 from tmesh_hw import older
 
 #: The auditor's typical workload: opinions per statement, and squarings of their mean. These are
-#: the numbers of `tmesh.legacy.rounds.rules.SwarmRules`.
+#: the numbers of `tmesh_legacy.rounds.rules.SwarmRules`.
 OPINIONS, SQUARINGS = 9, 2
 
 

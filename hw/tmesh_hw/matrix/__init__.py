@@ -5,7 +5,7 @@
 eigensolver to that pipeline, and the engine `ulx3s-tensor` puts a `Core` behind packets.
 
 `Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices at once. They are the standalone
-blocks of earlier releases, and load from `tmesh_hw.legacy`.
+blocks of earlier releases, and load from `tmesh_legacy.hw`.
 """
 
 from typing import TYPE_CHECKING

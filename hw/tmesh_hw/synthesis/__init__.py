@@ -1,1 +1,1 @@
-"""The cost of designs: cells after synthesis, clock rates after routing."""
+"""Synthesis of a component into a netlist of a vendor's cells."""

@@ -1,6 +1,6 @@
 """A cocotb bench that measures how fast the simulated engine runs when its streams never stall.
 
-`tmesh_sim.legacy.rate` runs it. It sends batches of packets through the AXI bus models of
+`tmesh_legacy.sim.rate` runs it. It sends batches of packets through the AXI bus models of
 `ip_bench`. The first batch sets up the engine's memory, and each further batch is one timed
 repetition. The processor time of the fastest repetition is written to the file that the environment
 variable ``TMESH_SECONDS`` names.

@@ -151,7 +151,7 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut: Any
     if name in PACKED:
-        from tmesh_sim.poses.block_packets import build_packets
+        from tmesh_robots.sim.block_packets import build_packets
 
         dut = build_packets(PACKED[name], f)
     else:
@@ -229,7 +229,7 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
     Returns the environment variables that give this file and the seed to the cocotb bench.
     """
     if name in PACKED:
-        from tmesh_sim.poses.block_packets import draw_beats
+        from tmesh_robots.sim.block_packets import draw_beats
 
         sent, expected = draw_beats(PACKED[name], dut, seed)
     else:  # The bench has four patterns of stalls, and each needs an input.

@@ -1,7 +1,7 @@
 """`tmesh fuse`: the result that a swarm would certify, from measurements in files.
 
-This file declares the options, and reads the files. `poses.fuse_trails` then fuses trails, and
-`fuse_questions` all other kinds.
+This file declares the options, and reads the files. The application's `cli.fuse_trails` then fuses
+trails, and `fuse_questions` all other kinds.
 """
 
 from collections.abc import Callable, Sequence
@@ -286,9 +286,9 @@ def fuse(
     """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
     from tmesh.cli.fuse_questions import QuestionJob, check_picture, fuse_questions
     from tmesh.formats import ReadOptions, TrailLog, read_questions
-    from tmesh.poses.bags.files import is_bag, list_files
-    from tmesh.poses.replay import read_log
-    from tmesh.poses.topics.ranges import parse_pairs
+    from tmesh_robots.poses.bags.files import is_bag, list_files
+    from tmesh_robots.poses.replay import read_log
+    from tmesh_robots.poses.topics.ranges import parse_pairs
 
     frame_options = ["--resilience"] * (resilience is not None) + [
         "--trust-odometry"
@@ -341,7 +341,7 @@ def fuse(
         _check_frame_option(frame_options[0], kind, arithmetic)
     outputs = {"--json": json_path, "--output": output, "--picture": picture, "--tum": tum}
     if isinstance(questions, TrailLog):
-        from tmesh.cli.poses.fuse_trails import Job, fuse_trails
+        from tmesh_robots.cli.fuse_trails import Job, fuse_trails
 
         check_picture(picture, [], is_log)
         inputs = [file for path in [*files, anchors] if path for file in list_files(path)]
@@ -381,9 +381,9 @@ def _read_files(
 
     Without `--kind`, trails come last, so that a file which fits another kind keeps that kind.
     """
-    from tmesh.poses.bags.files import is_bag
-    from tmesh.poses.bags.trails import list_bag_options
-    from tmesh.poses.logs.files import find_trails, read_trails
+    from tmesh_robots.poses.bags.files import is_bag
+    from tmesh_robots.poses.bags.trails import list_bag_options
+    from tmesh_robots.poses.logs.files import find_trails, read_trails
 
     has_bags = bool(topics) or any(map(is_bag, files))
     given = list_bag_options(options) + ["--anchors"] * (options.anchors is not None)

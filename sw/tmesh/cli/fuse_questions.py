@@ -121,7 +121,7 @@ def fuse_questions(
     for name, path in trajectories.items():
         write_text(path, texts[name])
     if picture is not None:
-        from tmesh.cli.poses.map_picture import save_map
+        from tmesh_robots.cli.map_picture import save_map
 
         title = state_result(kind, components, records[drawn]["value"])
         save_map(results[0][drawn], questions[drawn].names, job.frame, title, picture)

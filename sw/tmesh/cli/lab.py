@@ -130,5 +130,5 @@ def _load_lab_command(name: str) -> Any:
 
 
 def _load_ros() -> Any:
-    function = pkgutil.resolve_name("tmesh.cli.poses.ros:ros")
+    function = pkgutil.resolve_name("tmesh_robots.cli.ros:ros")
     return build_command(function, _ROS_SUMMARY, GroupedCommand)

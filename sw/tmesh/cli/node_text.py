@@ -302,7 +302,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
         cause = certificate.cause or name_possible_causes(verdict.backed)
         notes[f"the transaction is undecided because of {cause}"] = True
     if verdict.kind == "trail" and (fields := plugs.describe_chart(verdict.answer)):
-        from tmesh.cli.poses.levels import summarise_levels
+        from tmesh_robots.cli.levels import summarise_levels
 
         notes[f"the map has {summarise_levels(fields)}"] = True
     for note in [*certificate.warnings, *filter(notes.get, notes), *list_reasons(verdict.reasons)]:

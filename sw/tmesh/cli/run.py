@@ -207,7 +207,7 @@ def _run_stream(
     try:
         write_json(json_path, result.to_dict())
         if picture is not None:
-            from tmesh.cli.poses.run_mission import save_mission
+            from tmesh_robots.cli.run_mission import save_mission
 
             save_mission(result.logbook, scenario, result.seconds, picture)
     finally:

@@ -188,7 +188,7 @@ def _format_tick(fields: Mapping[str, Any], stated: Evidence | None = None) -> s
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
     if fields["value"] and fields["kind"] == "trail":
-        from tmesh.cli.poses.levels import summarise_levels
+        from tmesh_robots.cli.levels import summarise_levels
 
         state += f", {summarise_levels(fields['value'])}"
     name = f"{format_resource(fields['resource'])}, tick {fields['number']}{generation}"

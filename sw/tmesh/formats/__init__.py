@@ -2,7 +2,7 @@
 
 `sources` opens files and folders, and applies the `options`. `text` decodes a file, with the help
 of `workbook`, and `tables` parses it. `evidence` interprets it as measurements, and `surveys` as
-the links of a mesh. `npz` reads NumPy archives. The readers of logs and bags are in `tmesh.poses`.
+the links of a mesh. `npz` reads NumPy archives. `tmesh_robots.poses` reads logs and bags.
 
 A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
 Whenever a reader has to guess, it records a note for the user.
@@ -20,14 +20,14 @@ from tmesh.formats.surveys.edges import EdgeList, EdgeOptions, read_edges
 from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
-    from tmesh.poses.logs.files import read_trails
-    from tmesh.poses.logs.log import TrailLog
-    from tmesh.poses.replay import read_log
+    from tmesh_robots.poses.logs.files import read_trails
+    from tmesh_robots.poses.logs.log import TrailLog
+    from tmesh_robots.poses.replay import read_log
 else:
     _SOURCES = {
-        "tmesh.poses.logs.files": "read_trails",
-        "tmesh.poses.logs.log": "TrailLog",
-        "tmesh.poses.replay": "read_log",
+        "tmesh_robots.poses.logs.files": "read_trails",
+        "tmesh_robots.poses.logs.log": "TrailLog",
+        "tmesh_robots.poses.replay": "read_log",
     }
     __getattr__ = load_on_demand(__name__, _SOURCES)
 

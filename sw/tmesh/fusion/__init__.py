@@ -29,20 +29,20 @@ from tmesh.fusion.value import Value
 from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
-    from tmesh.poses.evidence import Evidence
-    from tmesh.poses.maps.atlas import Map
-    from tmesh.poses.maps.sightings import Sensor, Sightings
-    from tmesh.poses.trails.frontend.trail import Trail
-    from tmesh.poses.trails.messages.drift import Drift
-    from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
+    from tmesh_robots.poses.evidence import Evidence
+    from tmesh_robots.poses.maps.atlas import Map
+    from tmesh_robots.poses.maps.sightings import Sensor, Sightings
+    from tmesh_robots.poses.trails.frontend.trail import Trail
+    from tmesh_robots.poses.trails.messages.drift import Drift
+    from tmesh_robots.poses.trails.messages.encoded_map import Reason, TrailMap
 else:
     _SOURCES = {
-        "tmesh.poses.evidence": "Evidence",
-        "tmesh.poses.maps.atlas": "Map",
-        "tmesh.poses.maps.sightings": "Sensor Sightings",
-        "tmesh.poses.trails.frontend.trail": "Trail",
-        "tmesh.poses.trails.messages.drift": "Drift",
-        "tmesh.poses.trails.messages.encoded_map": "Reason TrailMap",
+        "tmesh_robots.poses.evidence": "Evidence",
+        "tmesh_robots.poses.maps.atlas": "Map",
+        "tmesh_robots.poses.maps.sightings": "Sensor Sightings",
+        "tmesh_robots.poses.trails.frontend.trail": "Trail",
+        "tmesh_robots.poses.trails.messages.drift": "Drift",
+        "tmesh_robots.poses.trails.messages.encoded_map": "Reason TrailMap",
     }
     __getattr__ = load_on_demand(__name__, _SOURCES)
 

@@ -34,7 +34,7 @@ from tmesh.support import plugs
 
 if TYPE_CHECKING:
     from tmesh.core.devices import Device, TensorCore
-    from tmesh.core.relax.commands import Framework, RelaxCall, RelaxReply, Table
+    from tmesh_robots.relax.commands import Framework, RelaxCall, RelaxReply, Table
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 

@@ -2,7 +2,7 @@
 
 This module defines the evidence, and the byte encodings of reports and results. The fusion itself
 is in `tmesh.fusion.density`, for arithmetic 3 in `tmesh.fusion.synchronisation`, and for 1 and 2
-in `tmesh.legacy.frames`.
+in `tmesh_legacy.frames`.
 """
 
 import dataclasses

@@ -1,7 +1,7 @@
 """The interface between a node and its consensus protocol.
 
 The product runs *sections*. The older protocol *rounds* implements the same interface in
-`tmesh.legacy.rounds.node_protocol`, which is loaded only for its swarms and their stored data.
+`tmesh_legacy.rounds.node_protocol`, which is loaded only for its swarms and their stored data.
 """
 
 import abc

@@ -181,7 +181,7 @@ def _compile_samples(config: CoreConfig) -> None:
     from tmesh.fusion.samples import compile_bridge_check, compile_cycle_count, compile_trail_reader
 
     log.info("loading the compiled fusion of frames and maps; a machine's first use compiles it")
-    if has_poses := is_present("tmesh.poses"):
+    if has_poses := is_present("tmesh_robots"):
         _check_kernels("map")
     _check_frame_kernels()
     for name in ("direction", "attitude", "frames"):

@@ -1,4 +1,4 @@
-"""The words of a scenario that choose something in `tmesh.simulation.poses`.
+"""The words of a scenario that choose something in `tmesh_robots.simulation`.
 
 A scenario is checked without loading the application. A test compares these with its tables.
 """

@@ -8,8 +8,10 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+from tmesh.support.owners import PACKAGES
+
 #: Packages whose frames lie between a user's line and the warning.
-_INTERMEDIATE = {"tmesh", "tmesh_hw", "tmesh_sim", "tmesh_lab", "pydantic", "dataclasses"}
+_INTERMEDIATE = {*PACKAGES, "pydantic", "dataclasses"}
 
 
 class Deprecated(DeprecationWarning):

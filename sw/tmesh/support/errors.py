@@ -4,7 +4,7 @@
 
     TMeshError
     ├── InvalidInput (ValueError)       an argument, file or received bytes break a rule
-    │   ├── InvalidEvent                a malformed or invalid record in `tmesh.legacy.ledger`
+    │   ├── InvalidEvent                a malformed or invalid record in `tmesh_legacy.ledger`
     │   │   └── InvalidSignature
     │   ├── InvalidMessage              a malformed message between agents that sync records
     │   ├── InvalidCertificate          a certificate that proves nothing

@@ -15,6 +15,7 @@ from types import CodeType, ModuleType
 from typing import Any
 
 from tmesh.support.old_paths import MOVED, SCRIPTS
+from tmesh.support.owners import is_present
 
 #: The modules that have lost a name or a submodule, or that `python -m` ran.
 _WATCHED = {*(old.replace(":", ".").rpartition(".")[0] for old in MOVED), *SCRIPTS}
@@ -61,7 +62,8 @@ class _Finder:
         cls, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         if new := find_moved_module(name):
-            if (spec := importlib.util.find_spec(new)) is None:
+            spec = importlib.util.find_spec(new) if is_present(new.partition(".")[0]) else None
+            if spec is None:
                 return None
             stand_in = ModuleSpec(name, _Loader(spec.loader), origin=spec.origin)  # type: ignore[arg-type]
             stand_in.submodule_search_locations = spec.submodule_search_locations
@@ -96,7 +98,7 @@ class _Loader:
     def get_code(self, name: str) -> CodeType:
         """Return the code that `python -m name` runs: a command of `tmesh`, or today's module."""
         if name in SCRIPTS:
-            program = f"import tmesh.legacy.first_release.flags as f; f.run_script({name!r})"
+            program = f"import tmesh_legacy.first_release.flags as f; f.run_script({name!r})"
         elif new := find_moved_module(name):
             program = f"import runpy; runpy.run_module({new!r}, run_name='__main__')"
         else:

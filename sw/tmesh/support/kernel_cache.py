@@ -15,6 +15,7 @@ from numba.core import caching
 from tmesh.support.errors import FileError
 from tmesh.support.locks import hold_lock
 from tmesh.support.machine_code import locate_kernels, report_failure
+from tmesh.support.owners import PACKAGES
 from tmesh.support.progress import report_compilation
 
 #: The most seconds to wait for another process that compiles a kernel.
@@ -122,9 +123,10 @@ def _list_globals(function: Callable[..., Any]) -> Iterator[object]:
     """Yield what `function` wraps, its tuples' fields, its globals, and those of its modules."""
     yield getattr(function, "__wrapped__", None)
     yield from (getattr(kind, "_fields", None) for kind in function.__annotations__.values())
-    names, package = list(_list_names(function.__code__)), function.__module__.partition(".")[0]
+    names = list(_list_names(function.__code__))
+    packages = function.__module__.partition(".")[0], *PACKAGES
     for value in map(function.__globals__.get, names):
-        if inspect.ismodule(value) and value.__name__.partition(".")[0] == package:
+        if inspect.ismodule(value) and value.__name__.partition(".")[0] in packages:
             yield from map(vars(value).get, names)
         yield value
 

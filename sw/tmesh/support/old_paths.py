@@ -21,6 +21,7 @@ tmesh → tmesh.simulation: campaigns network scenarios swarm
 tmesh → tmesh.support: checks compiled errors extras figures files plugins settings text user_code
 tmesh → tmesh_hw: blocks=catalogue
 tmesh → tmesh_lab: experiments protocols
+tmesh → tmesh_robots: poses
 tmesh.adversaries → tmesh.node: lone=faults
 tmesh.adversaries → tmesh.simulation.adversaries: colluders false_links tampering
 tmesh.cli → tmesh.cli.poses: fuse_calibration fuse_doubts fuse_plane fuse_replay fuse_trails ros
@@ -28,12 +29,14 @@ tmesh.cli → tmesh_lab.commands: accuracy area asic boards convergence exports 
     radio sim speedup
 tmesh.cli → tmesh_lab.legacy.commands: arena bench claims exclusions growth hops live outage
     overload reality scale start swarms ties timing traces vectors votes
+tmesh.cli → tmesh_robots: poses=cli
 tmesh.cli.report → tmesh.cli.poses: corrected_odometry fused_calibration fused_trails
     fused_trails_picture fused_trails_summary levels map_outcome map_panels map_picture
     run_animation run_mission run_trail_panels run_trail_summary understood_log
 tmesh.compat → tmesh.legacy: importer moved=old_paths
 tmesh.compat → tmesh.support: deprecation
 tmesh.core → tmesh.core.tensor: golden tuned
+tmesh.core → tmesh_robots: relax
 tmesh.core.devices: matrices=interface tensor_core=commands
 tmesh.core.devices → tmesh.core.geometry: geometry=client integer_operands=operands registration
     spectra=spectra_client
@@ -131,6 +134,7 @@ tmesh.sheaf → tmesh.fusion.density: cocycle
 tmesh.sheaf → tmesh.fusion.sheaf: graph
 tmesh.sheaf → tmesh.legacy.frames: cycles=sheaf_check search
 tmesh.simulation → tmesh.simulation.poses: geometry
+tmesh.simulation → tmesh_robots: poses=simulation
 tmesh.simulation.adversaries → tmesh.simulation.poses: false_ranges false_reports false_worlds
 tmesh.simulation.swarm → tmesh.simulation.poses: flights kalman least_squares levels logbook mishaps
     missions motions plain_ranges pose_trials scores site tracks
@@ -143,12 +147,16 @@ tmesh.swarm → tmesh.simulation.swarm: agenda=subsets conflict_sets=subsets run
     section_result=result section_simulation=simulation section_world=world
 tmesh_hw → tmesh_hw.export: concise=simplify_verilog
 tmesh_hw → tmesh_hw.legacy: microcode resident rounds sweeps
+tmesh_hw → tmesh_legacy: legacy=hw
+tmesh_hw → tmesh_robots.hw: geometry poses relax
 tmesh_hw.asic → tmesh_hw.poses: ring=asic_ring
+tmesh_hw.asic → tmesh_lab.asic: equivalence fan_out glitches picture placement power report timing
 tmesh_hw.blocks → tmesh_hw.eigen: entropy
 tmesh_hw.blocks → tmesh_hw.legacy.resident: pauli_lane
 tmesh_hw.blocks → tmesh_hw.legacy.rounds: quotient square_root
 tmesh_hw.blocks → tmesh_hw.matrix: entrywise_mac kronecker operator_mac partial_trace
     partial_traces=entrywise_partial_trace
+tmesh_hw.boards → tmesh_lab.fpga: figures
 tmesh_hw.eigen: triangle=packed_solver
 tmesh_hw.eigen → tmesh_hw.legacy.ring: jacobi_step ring ring_control ring_timing schedule sort
     timeline
@@ -168,6 +176,7 @@ tmesh_hw.numbers → tmesh.legacy.first_release: add_subtract=arithmetic copies=
 tmesh_hw.numbers: one_of=onehot_mux
 tmesh_hw.relax: kronecker=sums mac=residual partial_trace=gradient
 tmesh_hw.synthesis → tmesh_hw.vendor.ecp5: floorplan
+tmesh_hw.synthesis → tmesh_lab.fpga: area families routing xilinx
 tmesh_hw.synthesis → tmesh_lab.legacy.experiments: timing
 tmesh_lab.commands → tmesh_lab.legacy.commands: arena bench claims exclusions groups growth hops
     kernels live outage overload reality scale start swarms ties timing traces tracks vectors votes
@@ -178,7 +187,11 @@ tmesh_lab.experiments → tmesh_lab.legacy.experiments: arena bench claims ether
 tmesh_lab.experiments.trails → tmesh_lab.legacy.experiments: floods=trail_floods
     reasons=trail_reasons
 tmesh_sim → tmesh_hw.ip: tensor_adapters=patient
-tmesh_sim → tmesh_lab.experiments: accuracy convergence
+tmesh_sim → tmesh_lab.asic: asic_engine=engine
+tmesh_sim → tmesh_lab.experiments: accuracy board_time convergence
+tmesh_sim → tmesh_legacy: legacy=sim
+tmesh_sim → tmesh_robots: poses=sim
+tmesh_sim → tmesh_robots.sim: engine_cycles
 tmesh_sim: echo=loopback faults=bad_wire owners=bench_adapters packing=payload_rows
 tmesh_sim → tmesh_sim.legacy: sweep_commands
 tmesh_sim → tmesh_sim.poses: block_packets geometry_packets relax_adapters relax_operands
@@ -495,6 +508,7 @@ def _parse_rows(table: str, separator: str) -> dict[str, str]:
 
 #: Maps each old import path, `module` or `module:name`, to its successor.
 MOVED = _parse_rows(_MODULES, ".") | _parse_rows(_NAMES, ":")
+MOVED["tmesh.legacy"] = "tmesh_legacy"  # no row can lead to a top-level package
 
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.
 SCRIPTS: dict[str, tuple[str, dict[str, str]]] = {

@@ -1,25 +1,21 @@
 """The owner of each package. The trunk runs with the packages of the other two deleted."""
 
 import importlib.util
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Literal
 
 Owner = Literal["trunk", "application", "legacy"]
 
+#: The top-level packages of T-MESH.
+PACKAGES = "tmesh", "tmesh_hw", "tmesh_sim", "tmesh_robots", "tmesh_legacy", "tmesh_lab"
+
 #: The packages outside the trunk.
 OWNERS: dict[str, Owner] = {
-    "tmesh.poses": "application",
-    "tmesh.core.relax": "application",
-    "tmesh.simulation.poses": "application",
-    "tmesh.cli.poses": "application",
-    "tmesh_hw.relax": "application",
-    "tmesh_hw.geometry": "application",
-    "tmesh_hw.poses": "application",
-    "tmesh_sim.poses": "application",
+    "tmesh_robots": "application",
     "tmesh_lab.experiments.trails": "application",
     "tmesh_lab.experiments.poses": "application",
-    "tmesh.legacy": "legacy",
-    "tmesh_hw.legacy": "legacy",
-    "tmesh_sim.legacy": "legacy",
+    "tmesh_legacy": "legacy",
     "tmesh_lab.legacy": "legacy",
 }
 
@@ -31,5 +27,14 @@ def find_owner(module: str) -> Owner:
 
 
 def is_present(package: str) -> bool:
-    """Tell whether this copy has a package of another owner, without loading it."""
+    """Tell whether this copy has a top-level package, without loading it."""
     return importlib.util.find_spec(package) is not None
+
+
+def locate_sources(*sources: str) -> Iterator[Path]:
+    """Yield the path of each source, such as ``tmesh/core``, whose package this copy has."""
+    for source in sources:
+        package, _, part = source.partition("/")
+        spec = importlib.util.find_spec(package)
+        if spec is not None and spec.origin is not None:
+            yield Path(spec.origin).parent / part

@@ -8,71 +8,73 @@ from typing import TYPE_CHECKING
 from tmesh.support.lazy import load_on_demand
 
 if TYPE_CHECKING:
-    from tmesh.core.relax.client import RelaxClient
-    from tmesh.core.relax.commands import RelaxCall
-    from tmesh.core.relax.driver import RelaxDriver
-    from tmesh.core.relax.golden.relax import relax as relax_by_golden_model
-    from tmesh.core.relax.golden.unit import RelaxModel
-    from tmesh.core.relax.host import RelaxHost
-    from tmesh.core.relax.host import run_tuned as relax_by_tuned_kernel
-    from tmesh.core.relax.operands import check_call as check_relax_call
-    from tmesh.core.relax.wrappers import call_relax
-    from tmesh.poses.logs.pose_graphs import parse_pose_graph
-    from tmesh.poses.logs.sightings import read_maps
-    from tmesh.poses.maps.atlas import Map
-    from tmesh.poses.maps.kind import MapKind
-    from tmesh.poses.maps.plain import (
+    from tmesh_robots.poses.logs.pose_graphs import parse_pose_graph
+    from tmesh_robots.poses.logs.sightings import read_maps
+    from tmesh_robots.poses.maps.atlas import Map
+    from tmesh_robots.poses.maps.kind import MapKind
+    from tmesh_robots.poses.maps.plain import (
         describe_atlas,
         describe_map,
         describe_sightings,
         parse_sightings,
     )
-    from tmesh.poses.maps.sample import sight_sample
-    from tmesh.poses.maps.sightings import SENSOR_LIMITS, Sensor, Sightings
-    from tmesh.poses.trails.frontend.backlog import TrailBacklog
-    from tmesh.poses.trails.frontend.trail import Trail, take_snapshot
-    from tmesh.poses.trails.kind import TrailKind
-    from tmesh.poses.trails.messages.checkpoint import fork_track, mark_private
-    from tmesh.poses.trails.messages.drift import Drift
-    from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
-    from tmesh.poses.trails.messages.report import MAX_TARGETS, TrailReport
-    from tmesh.poses.trails.plain import (
+    from tmesh_robots.poses.maps.sample import sight_sample
+    from tmesh_robots.poses.maps.sightings import SENSOR_LIMITS, Sensor, Sightings
+    from tmesh_robots.poses.trails.frontend.backlog import TrailBacklog
+    from tmesh_robots.poses.trails.frontend.trail import Trail, take_snapshot
+    from tmesh_robots.poses.trails.kind import TrailKind
+    from tmesh_robots.poses.trails.messages.checkpoint import fork_track, mark_private
+    from tmesh_robots.poses.trails.messages.drift import Drift
+    from tmesh_robots.poses.trails.messages.encoded_map import Reason, TrailMap
+    from tmesh_robots.poses.trails.messages.report import MAX_TARGETS, TrailReport
+    from tmesh_robots.poses.trails.plain import (
         TrailLines,
         describe_chart,
         describe_trail,
         describe_trail_map,
         parse_trail,
     )
-    from tmesh.poses.trails.previous import check_previous, track_privately
-    from tmesh.poses.trails.sample import record_sample
+    from tmesh_robots.poses.trails.previous import check_previous, track_privately
+    from tmesh_robots.poses.trails.sample import record_sample
+    from tmesh_robots.relax.client import RelaxClient
+    from tmesh_robots.relax.commands import RelaxCall
+    from tmesh_robots.relax.driver import RelaxDriver
+    from tmesh_robots.relax.golden.relax import relax as relax_by_golden_model
+    from tmesh_robots.relax.golden.unit import RelaxModel
+    from tmesh_robots.relax.host import RelaxHost
+    from tmesh_robots.relax.host import run_tuned as relax_by_tuned_kernel
+    from tmesh_robots.relax.operands import check_call as check_relax_call
+    from tmesh_robots.relax.wrappers import call_relax
 else:
     _SOURCES = {
-        "tmesh.core.relax.client": "RelaxClient",
-        "tmesh.core.relax.commands": "RelaxCall",
-        "tmesh.core.relax.driver": "RelaxDriver",
-        "tmesh.core.relax.golden.relax": "relax_by_golden_model=relax",
-        "tmesh.core.relax.golden.unit": "RelaxModel",
-        "tmesh.core.relax.host": "RelaxHost relax_by_tuned_kernel=run_tuned",
-        "tmesh.core.relax.operands": "check_relax_call=check_call",
-        "tmesh.core.relax.wrappers": "call_relax",
-        "tmesh.poses.logs.pose_graphs": "parse_pose_graph",
-        "tmesh.poses.logs.sightings": "read_maps",
-        "tmesh.poses.maps.atlas": "Map",
-        "tmesh.poses.maps.kind": "MapKind",
-        "tmesh.poses.maps.plain": "describe_atlas describe_map describe_sightings parse_sightings",
-        "tmesh.poses.maps.sample": "sight_sample",
-        "tmesh.poses.maps.sightings": "SENSOR_LIMITS Sensor Sightings",
-        "tmesh.poses.trails.frontend.backlog": "TrailBacklog",
-        "tmesh.poses.trails.frontend.trail": "Trail take_snapshot",
-        "tmesh.poses.trails.kind": "TrailKind",
-        "tmesh.poses.trails.messages.checkpoint": "fork_track mark_private",
-        "tmesh.poses.trails.messages.drift": "Drift",
-        "tmesh.poses.trails.messages.encoded_map": "Reason TrailMap",
-        "tmesh.poses.trails.messages.report": "MAX_TARGETS TrailReport",
-        "tmesh.poses.trails.plain": (
+        "tmesh_robots.relax.client": "RelaxClient",
+        "tmesh_robots.relax.commands": "RelaxCall",
+        "tmesh_robots.relax.driver": "RelaxDriver",
+        "tmesh_robots.relax.golden.relax": "relax_by_golden_model=relax",
+        "tmesh_robots.relax.golden.unit": "RelaxModel",
+        "tmesh_robots.relax.host": "RelaxHost relax_by_tuned_kernel=run_tuned",
+        "tmesh_robots.relax.operands": "check_relax_call=check_call",
+        "tmesh_robots.relax.wrappers": "call_relax",
+        "tmesh_robots.poses.logs.pose_graphs": "parse_pose_graph",
+        "tmesh_robots.poses.logs.sightings": "read_maps",
+        "tmesh_robots.poses.maps.atlas": "Map",
+        "tmesh_robots.poses.maps.kind": "MapKind",
+        "tmesh_robots.poses.maps.plain": (
+            "describe_atlas describe_map describe_sightings parse_sightings"
+        ),
+        "tmesh_robots.poses.maps.sample": "sight_sample",
+        "tmesh_robots.poses.maps.sightings": "SENSOR_LIMITS Sensor Sightings",
+        "tmesh_robots.poses.trails.frontend.backlog": "TrailBacklog",
+        "tmesh_robots.poses.trails.frontend.trail": "Trail take_snapshot",
+        "tmesh_robots.poses.trails.kind": "TrailKind",
+        "tmesh_robots.poses.trails.messages.checkpoint": "fork_track mark_private",
+        "tmesh_robots.poses.trails.messages.drift": "Drift",
+        "tmesh_robots.poses.trails.messages.encoded_map": "Reason TrailMap",
+        "tmesh_robots.poses.trails.messages.report": "MAX_TARGETS TrailReport",
+        "tmesh_robots.poses.trails.plain": (
             "TrailLines describe_chart describe_trail describe_trail_map parse_trail"
         ),
-        "tmesh.poses.trails.previous": "check_previous track_privately",
-        "tmesh.poses.trails.sample": "record_sample",
+        "tmesh_robots.poses.trails.previous": "check_previous track_privately",
+        "tmesh_robots.poses.trails.sample": "record_sample",
     }
     __getattr__ = load_on_demand(__name__, _SOURCES)

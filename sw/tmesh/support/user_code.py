@@ -9,7 +9,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-_OUR_PACKAGES = frozenset({"tmesh", "tmesh_hw", "tmesh_sim", "tmesh_lab"})
+from tmesh.support.owners import PACKAGES
+
 _INSTALL_FOLDERS = frozenset({"site-packages", "dist-packages"})
 
 #: The digest of each module's file, with the spec of that import. A reload makes another spec.
@@ -92,7 +93,7 @@ def _find_user_roots(top: str) -> list[Path]:
     The list is empty for an installed package, for T-MESH itself, and for an unknown module.
     """
     try:
-        spec = None if top in _OUR_PACKAGES else importlib.util.find_spec(top)
+        spec = None if top in PACKAGES else importlib.util.find_spec(top)
     except (ImportError, ValueError):
         return []
     if spec is None:

@@ -25,9 +25,13 @@ from scipy.stats import binom
 from tests.compat.beside.frame_losses import compare_frames
 from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
+from tests.sources import archive_sources
 from tmesh.support.files import cache_folder
 
 LAST_RELEASE = "87078b20"
+
+#: The folders with the packages that the programs use. Releases up to 0.12.0 have only the first.
+HOST_FOLDERS = "sw", "extras/robots", "extras/legacy"
 
 #: Further false suspects fail only if chance would give so many less often than this.
 SIGNIFICANCE = 0.1
@@ -44,21 +48,22 @@ def has_release(commit):
     return subprocess.run(command, cwd=ROOT, capture_output=True).returncode == 0
 
 
-def run_programs(source, subject, seeds):
-    """Yield the output for each seed, from the package in the folder `source`."""
+def run_programs(tree, subject, seeds):
+    """Yield the output for each seed, from the packages of a release or a checkout in `tree`."""
     command = [sys.executable, "-m", f"tests.compat.beside.{PROGRAMS[subject]}", *map(str, seeds)]
-    environment = os.environ | {"PYTHONPATH": str(source), "OPENBLAS_NUM_THREADS": "1"}
+    paths = os.pathsep.join(str(tree / folder) for folder in HOST_FOLDERS)
+    environment = os.environ | {"PYTHONPATH": paths, "OPENBLAS_NUM_THREADS": "1"}
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, env=environment) as process:
         yield from map(json.loads, process.stdout)
     if process.returncode:
-        raise RuntimeError(f"the programs failed with {source}")
+        raise RuntimeError(f"the programs failed with {tree}")
 
 
 def unpack_release(commit):
-    """Return a folder in the cache that holds the release's `sw`."""
+    """Return a folder in the cache that holds the release's `HOST_FOLDERS`."""
     name = subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip()
     if not (folder := cache_folder() / f"release-{name[:12]}").exists():
-        archive = subprocess.check_output(["git", "archive", commit, "sw"], cwd=ROOT)
+        archive = archive_sources(commit, HOST_FOLDERS)
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"), filter="data")
         partial.rename(folder)
@@ -76,7 +81,7 @@ def run_release(commit, subject, seeds):
     copies = {seed: HERE / folder.name / path.name for seed, path in paths.items()}
     paths |= {seed: copy for seed, copy in copies.items() if copy.exists()}
     wanted = [seed for seed in seeds if not paths[seed].exists()]
-    for seed, output in zip(wanted, run_programs(folder / "sw", subject, wanted), strict=True):
+    for seed, output in zip(wanted, run_programs(folder, subject, wanted), strict=True):
         paths[seed].write_text(json.dumps(output), encoding="utf-8")
     return [json.loads(path.read_bytes()) for path in paths.values()]
 
@@ -136,7 +141,7 @@ def main(arguments=None):
         if options.tree:
             new = run_release(options.tree, subject, seeds)
         else:
-            new = [*run_programs(ROOT / "sw", subject, seeds)]
+            new = [*run_programs(ROOT, subject, seeds)]
         for commit in options.releases:
             print(f"{subject} beside {commit}:", flush=True)
             passes.append(compare(seeds, run_release(commit, subject, seeds), new))

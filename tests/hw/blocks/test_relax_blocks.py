@@ -9,13 +9,13 @@ from amaranth.lib import wiring
 
 from tmesh.core.isa.commands import Command
 from tmesh_hw.export import simulation_verilog
-from tmesh_hw.relax import RelaxUnit
 from tmesh_hw.vendor import Ecp5
+from tmesh_robots.hw.relax import RelaxUnit
+from tmesh_robots.sim.relax_packets import draw_batches, relax_config, to_unit_rows
 from tmesh_sim.batches import QUIET, STALLS
 from tmesh_sim.cells import with_models
 from tmesh_sim.harness import Source, VerilatedCore
 from tmesh_sim.payload_rows import ports
-from tmesh_sim.poses.relax_packets import draw_batches, relax_config, to_unit_rows
 from tmesh_sim.vectors import build, vectors
 
 

@@ -17,10 +17,11 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.cli.bitstream import bitstream
 from tmesh.support.errors import ToolError
-from tmesh_hw.boards import BOARDS, build, figures
+from tmesh_hw.boards import BOARDS, build
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.ethernet import udp_core
 from tmesh_hw.ethernet.layouts import SOCKET
+from tmesh_lab.fpga import figures
 
 #: The package of place and route has the boards' platforms; `.ci/run` has them, so skips nothing.
 needs_platforms = pytest.mark.skipif(find_spec("amaranth_boards") is None, reason="make fpga")

@@ -9,12 +9,12 @@ import pytest
 import tmesh
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.simulation.poses.flights import draw_flight
 from tmesh_hw.boards.simulated_clocks import build_clocked_core, find_clock_ratio
 from tmesh_hw.digest import build_digest
 from tmesh_hw.export import simulation_verilog
-from tmesh_sim.engine_cycles import CountingDevice
-from tmesh_sim.poses.relax_operands import draw_operands
+from tmesh_robots.sim.engine_cycles import CountingDevice
+from tmesh_robots.sim.relax_operands import draw_operands
+from tmesh_robots.simulation.flights import draw_flight
 
 #: The designs with two clocks, as docs/hardware/configurations.md and soc.md state them.
 RATIOS = {"ecpix5-tensor": 3, "ecpix5-trail": 3, "ecpix5-map": 2}

@@ -7,7 +7,7 @@ import pytest
 
 from tmesh.core.tensor.golden import jacobi
 from tmesh_hw.eigen import HermitianJacobi
-from tmesh_hw.legacy.ring.schedule import Schedule, operations
+from tmesh_legacy.hw.ring.schedule import Schedule, operations
 from tmesh_sim.batches import check, check_clocks, verilated
 from tmesh_sim.operands import spectra
 from tmesh_sim.payload_rows import rows

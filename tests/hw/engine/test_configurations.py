@@ -6,9 +6,9 @@ import pytest
 import tmesh
 from tmesh.core.config import CONFIGS
 from tmesh_hw.engine import component
-from tmesh_hw.synthesis.area import ecp5_cells
 from tmesh_hw.vendor import Ecp5
 from tmesh_hw.vendor.ecp5.ecp5 import PREPARE
+from tmesh_lab.fpga.area import ecp5_cells
 
 pytestmark = pytest.mark.long
 
@@ -28,7 +28,7 @@ MACROS = (
 
 #: The most used configuration with matrices. `ulx3s-85f` differs in its pipelined CORDIC, which
 #: tests/hw/eigen has. tests/sim/test_board.py simulates `board`, and
-#: tests/sw/legacy/resident/test_resident.py simulates configurations without matrices.
+#: extras/legacy/tests/sw/resident/test_resident.py simulates configurations without matrices.
 MATRIX = ["default"]
 #: The configurations of the ULX3S boards, and two that differ most from them. `make area`
 #: synthesises all.

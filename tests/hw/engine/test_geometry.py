@@ -17,17 +17,17 @@ from tmesh.core.isa.commands import GEOMETRY, Command
 from tmesh.core.isa.packets import Status
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh_lab.experiments.poses.worlds import draw_world
-from tmesh_sim.batches import STALLS
-from tmesh_sim.board import SimulatedBoard
-from tmesh_sim.engine_packets import packet
-from tmesh_sim.ethernet_board import SimulatedEthernetBoard
-from tmesh_sim.legacy.engine_packets import list_refused
-from tmesh_sim.poses.geometry_packets import (
+from tmesh_legacy.sim.engine_packets import list_refused
+from tmesh_robots.sim.geometry_packets import (
     draw_pairs,
     draw_requests,
     draw_vectors,
     geometry_config,
 )
+from tmesh_sim.batches import STALLS
+from tmesh_sim.board import SimulatedBoard
+from tmesh_sim.engine_packets import packet
+from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 BOARD, FOLDED = CONFIGS["ecpix5-map"], CONFIGS["ulx3s-25f-map"]
 Q = BOARD.q

@@ -1,4 +1,4 @@
-"""The gateware for gossip, trails and maps stands without the units of `tmesh_hw.legacy`."""
+"""The gateware for gossip, trails and maps stands without the units of `tmesh_legacy.hw`."""
 
 import subprocess
 import sys
@@ -11,7 +11,7 @@ from tmesh.core.config import CONFIGS
 from tmesh_hw.engine import component
 
 component(CONFIGS[sys.argv[1]]).elaborate(None)
-print(*{name.split(".")[2] for name in sys.modules if name.startswith("tmesh_hw.legacy.")})
+print(*{name.split(".")[2] for name in sys.modules if name.startswith("tmesh_legacy.hw.")})
 """
 
 
@@ -39,7 +39,7 @@ from tmesh.core.devices.self_test import list_checks
 with tmesh.open_device("verilator", "ulx3s-25f-tensor") as device:
     assert all(check.run(device).is_right for check in list_checks(device.config))
     assert tmesh.fuse([tmesh.Direction([0, 3, 4])] * 4, 1, device).value is not None
-print(*sorted(name for name in sys.modules if ".legacy." in name))
+print(*sorted(name for name in sys.modules if "legacy." in name))
 """
 
 

@@ -18,7 +18,7 @@ from tmesh_hw.engine import component
 from tmesh_hw.export import simulation_verilog, verilog
 from tmesh_hw.export.portable_verilog import WAIVED
 from tmesh_hw.ip import block_design, package, write
-from tmesh_hw.legacy.resident import PauliLane
+from tmesh_legacy.hw.resident import PauliLane
 from tmesh_sim.exports import exports, findings, icarus, lint, paths
 from tmesh_sim.toolchain import verilator_environment, verilator_program
 from tmesh_sim.vectors import build

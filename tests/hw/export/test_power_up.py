@@ -14,8 +14,8 @@ from tests.waiting import PATIENCE
 from tmesh.core.isa.commands import Command
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import verilog
+from tmesh_robots.sim.block_packets import draw_exchanges
 from tmesh_sim.payload_rows import PayloadField, fields, pack, ports, rows
-from tmesh_sim.poses.block_packets import draw_exchanges
 from tmesh_sim.vectors import build, vectors
 
 pytestmark = pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")

@@ -12,8 +12,8 @@ from amaranth.lib.memory import Memory
 from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.export.simplify_verilog import simplify_verilog
-from tmesh_hw.legacy.resident import Interlock
-from tmesh_hw.legacy.rounds.quotient import Quotient
+from tmesh_legacy.hw.resident import Interlock
+from tmesh_legacy.hw.rounds.quotient import Quotient
 
 WRITE = ("proc -nomux", "memory_collect", "write_verilog -norename -noattr {out}")
 

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 from systemrdl import RDLCompiler
 
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write
 from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS
 from tmesh_hw.ip.registers import REGISTERS
+from tmesh_legacy.rounds.rules import SwarmRules
 from tmesh_sim.exports import PACKED
 from tmesh_sim.toolchain import verilator_environment
 

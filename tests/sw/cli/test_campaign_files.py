@@ -18,7 +18,7 @@ BASE = "agents = 5\ndevice = 'model'\nchannel = 'wifi'\nseconds = 5.0\n"
 COMPLETE = BASE + "topology.kind = 'complete'\n"
 RING = "0,1\n1,2\n2,3\n3,4\n4,0\n"
 PLUGIN = (
-    "from tmesh.legacy.rounds.adversaries import kind\n\n\nclass Shy(kind('mute')):\n    pass\n"
+    "from tmesh_legacy.rounds.adversaries import kind\n\n\nclass Shy(kind('mute')):\n    pass\n"
 )
 
 

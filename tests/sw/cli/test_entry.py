@@ -166,7 +166,7 @@ def test_ctrl_c_reaches_the_command_line(
     def interrupted(seed: int) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("tmesh.legacy.rounds.swarm.linear.linear", interrupted)
+    monkeypatch.setattr("tmesh_legacy.rounds.swarm.linear.linear", interrupted)
     assert main(["run", "--linear"]) == INTERRUPTED
     assert capsys.readouterr().err.count("\n") == 1
 

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tests.sw.poses.bags.recordings import make_transforms, write_bag
+from extras.robots.tests.poses.bags.recordings import make_transforms, write_bag
 from tmesh import InvalidInput
 from tmesh.cli import fuse_advice, main
 from tmesh.formats import read_evidence

@@ -20,10 +20,10 @@ from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.cli.node_text import print_notes, print_result
 from tmesh.consensus.finality import Act, ValueCertificate, Vote
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.testnet import folders
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.rules import RULES
 
 TMESH = [sys.executable, "-m", "tmesh"]
 

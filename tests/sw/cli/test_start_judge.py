@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.sw.poses.ros.ports import find_free_ports
+from tests.ports import find_free_ports
 from tests.waiting import PATIENCE, wait_until
 from tmesh import Client
 from tmesh.cli import main

@@ -7,9 +7,9 @@ from tmesh import Frames, Sensor, Sightings, open_device
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.sheaf.links import Links, Poses
-from tmesh.poses.maps.gluing import Layout
-from tmesh.poses.maps.survey import MapSurvey
-from tmesh.poses.maps.view import round_sightings
+from tmesh_robots.poses.maps.gluing import Layout
+from tmesh_robots.poses.maps.survey import MapSurvey
+from tmesh_robots.poses.maps.view import round_sightings
 
 #: It errs by 1/8 m along every axis and at any distance, which keeps the variances exact.
 ROUND = Sensor(metres=0.125, range_share=0, bearing_degrees=0)

@@ -33,9 +33,6 @@ from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import Point
-from tmesh.legacy.rounds.agent import Agent
-from tmesh.legacy.rounds.agent.message import parts
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import CARD, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
@@ -43,6 +40,9 @@ from tmesh.node.storage.journal import Journal
 from tmesh.node.warm_up import compile_fusion
 from tmesh.simulation.network import GilbertElliott, Medium
 from tmesh.support.errors import InvalidInput, LinkError
+from tmesh_legacy.rounds.agent import Agent
+from tmesh_legacy.rounds.agent.message import parts
+from tmesh_legacy.rounds.rules import RULES
 
 from .slot_oracle import Council, SlotOracle
 

@@ -14,9 +14,9 @@ from tests.sw.modelled_board import ModelledBoard, flip_bit
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import accelerator
 from tmesh.node.home import SETTINGS
+from tmesh_legacy.rounds.rules import RULES
 
 from .links import find_free_port
 from .swarms import EAST, Air, decide_all, make_swarm, running

@@ -12,7 +12,7 @@ from unittest import mock
 
 import pytest
 
-from tests.sw.poses.ros.ports import find_free_ports
+from tests.ports import find_free_ports
 from tests.waiting import PATIENCE, await_condition, run_patiently, wait_until
 from tmesh import Client, LinkError
 from tmesh.node import testnet

@@ -12,10 +12,10 @@ import tmesh
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Team
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import Home
 from tmesh.node.inquiry import Inquiry
 from tmesh.support.errors import InvalidCertificate, InvalidInput
+from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import EAST, WEST, Air, decide_all, make_swarm, now, running, simulated, split
 

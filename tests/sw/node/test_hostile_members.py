@@ -14,12 +14,12 @@ from tmesh.consensus.finality import Act, Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic, sign_item
 from tmesh.consensus.sections.message import Gossip
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import catch_up
 from tmesh.node.handover.seal import Seal
 from tmesh.node.home import Home
 from tmesh.node.network.envelope import Subject
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_legacy.rounds.rules import RULES
 
 from .handover.test_handover import certify_offline
 from .handover.test_hostile_handover import deliver

@@ -142,7 +142,7 @@ async def main(folder, trail):
         await node.decide("pad", "east")
         await node.decide("coin", tmesh.Transaction("pay", 0.9))
         node.status()
-        print(sorted({"numba", "scipy", "networkx", "tmesh.poses"} & sys.modules.keys()))
+        print(sorted({"numba", "scipy", "networkx", "tmesh_robots.poses"} & sys.modules.keys()))
         check_report(bytes.fromhex(trail), 0, 4)
         await node.decide("frames", tmesh.Frames({}))
         print(len(importers), threading.main_thread() in importers)

@@ -9,8 +9,6 @@ import pytest
 import tmesh
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import accelerator, control
 from tmesh.node.handover import successors
 from tmesh.node.handover.heritage import Heritage
@@ -18,6 +16,8 @@ from tmesh.node.home import SETTINGS, Home
 from tmesh.node.node import Node
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import make_swarm, simulated
 

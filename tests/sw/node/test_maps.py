@@ -13,10 +13,10 @@ import tmesh
 from tests.sw.node.handover.test_handover import change_members
 from tmesh.cli import main
 from tmesh.fusion import collapse
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import decide_all, make_folders, make_swarm, running, simulated
 from .test_control import serving

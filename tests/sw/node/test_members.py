@@ -7,12 +7,12 @@ import pytest
 
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import Signer
-from tmesh.legacy.rounds.decision import Decision, succession
 from tmesh.node.cards import _signed
 from tmesh.node.home import Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import split_address
 from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput
+from tmesh_legacy.rounds.decision import Decision, succession
 
 SECRETS = [bytes([number]) * 32 for number in range(4)]
 CARDS = [Member.of(secret, f"10.0.0.{number}:7400") for number, secret in enumerate(SECRETS)]

@@ -12,12 +12,12 @@ import pytest
 
 from tests.waiting import run_patiently
 from tmesh.consensus.genesis import SectionRules
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import SETTINGS, SWARM, Home
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
 from tmesh.support.errors import LinkError
+from tmesh_legacy.rounds.rules import SwarmRules
 
 from .real_time import make_swarm, running
 from .swarms import EAST, WEST

@@ -69,10 +69,10 @@ def test_a_node_of_sections_and_its_commands_load_neither_rounds_nor_the_simulat
     assert day.returncode == 0, day.stderr
     *output, modules = day.stdout.splitlines()
     assert output[-2:] == ["pad: east", "1 of 1 members signed it"]
-    unwanted = ("tmesh.legacy.", "tmesh.simulation", "tmesh_lab")
+    unwanted = ("tmesh_legacy.", "tmesh.simulation", "tmesh_lab")
     loaded = {name for name in modules.split() if name.startswith(unwanted)}
     # The default arithmetic finds frames by the older search, which a node runs once at its start.
-    loaded -= {name for name in loaded if name.startswith("tmesh.legacy.frames")}
+    loaded -= {name for name in loaded if name.startswith("tmesh_legacy.frames")}
     assert loaded == set()
 
 

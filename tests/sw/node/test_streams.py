@@ -18,11 +18,11 @@ import tmesh
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TickBounds
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, LinkError, NotSupported
+from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import Air, make_folders, make_swarm, now, read_cards, running, simulated
 from .test_control import serving

@@ -14,7 +14,7 @@ from tests.sw.node.handover.test_handover import change_members
 from tmesh.cli import main
 from tmesh.node.home import SWARM
 from tmesh.node.streams.recording import read_certificates
-from tmesh.simulation.poses.flights import draw_flight
+from tmesh_robots.simulation.flights import draw_flight
 
 from .swarms import make_folders, make_swarm, running, simulated, split
 from .test_streams import await_certificate

@@ -20,15 +20,15 @@ from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders as make_testnet
-from tmesh.simulation.poses.flights import draw_flight
-from tmesh.simulation.poses.geometry import turn_about_z
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_legacy.rounds.rules import RULES
+from tmesh_robots.simulation.flights import draw_flight
+from tmesh_robots.simulation.geometry import turn_about_z
 
 from .links import find_free_port
 from .swarms import InlineClock, decide_all, make_folders, make_swarm, now, running, simulated
@@ -357,8 +357,8 @@ def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
 PROGRAM = """
 import asyncio, gc, itertools, sys, tmesh
 from numba.core.dispatcher import Dispatcher
-from tmesh.simulation.poses.false_ranges import falsify
-from tmesh.simulation.poses.flights import draw_flight
+from tmesh_robots.simulation.false_ranges import falsify
+from tmesh_robots.simulation.flights import draw_flight
 
 def count_compiled():
     print(sum(len(f.overloads) for f in gc.get_objects() if issubclass(type(f), Dispatcher)))

@@ -13,6 +13,7 @@ from unittest import mock
 import pytest
 
 import tmesh
+from tests.sources import MODULES
 from tests.waiting import run_patiently
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.compiler import loading
@@ -148,20 +149,24 @@ def push_one_node(reply, arguments):
 @pytest.mark.parametrize(
     ("kernel", "spoil", "subject"),
     [
-        ("core.geometry.tuned.align.align", flip_last_bits, "ALIGN"),
-        ("core.geometry.tuned.compose.compose", flip_last_bits, "COMPOSE"),
-        ("core.tensor.tuned.datapath.execute", flip_last_bits, "MATRIX KRON"),
-        ("core.geometry.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
-        ("core.tensor.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
-        ("core.tensor.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
-        ("core.tensor.tuned.hyperedges.run_hyperedges", blur_long_call, "a batch of transactions"),
-        ("poses.maps.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
+        ("tmesh.core.geometry.tuned.align.align", flip_last_bits, "ALIGN"),
+        ("tmesh.core.geometry.tuned.compose.compose", flip_last_bits, "COMPOSE"),
+        ("tmesh.core.tensor.tuned.datapath.execute", flip_last_bits, "MATRIX KRON"),
+        ("tmesh.core.geometry.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
+        ("tmesh.core.tensor.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
+        ("tmesh.core.tensor.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
+        (
+            "tmesh.core.tensor.tuned.hyperedges.run_hyperedges",
+            blur_long_call,
+            "a batch of transactions",
+        ),
+        ("tmesh_robots.poses.maps.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
     ],
 )
 @simulated
 async def test_a_node_with_a_wrong_kernel_does_not_start(tmp_path, plant, kernel, spoil, subject):
     (folder,) = make_swarm(tmp_path, 1)
-    plant(f"tmesh.{kernel}", spoil)
+    plant(kernel, spoil)
     with pytest.raises(ToolError, match=f"wrong bits for {subject}: delete .*run.lock$"):
         await tmesh.Node(folder).__aenter__()
 
@@ -192,7 +197,7 @@ async def test_a_node_of_version_2_with_a_wrong_kernel_of_blocks_does_not_start(
 
 @pytest.mark.slow
 def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_path, plant):
-    plant("tmesh.core.relax.tuned.relax.relax", flip_last_bits)
+    plant("tmesh_robots.relax.tuned.relax.relax", flip_last_bits)
     trail, (folder,) = tmesh.Trail(), make_swarm(tmp_path, 1)
     trail.add_odometry(0, (0, 0, 0, 0))
 
@@ -210,7 +215,7 @@ def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_pat
 
 def list_declared_kernels():
     """Name each kernel of frames as the cache does, by module and function."""
-    sources = Path(tmesh.__file__).parent.rglob("*.py")
+    sources = MODULES.values()
     pattern = re.compile(r"^@compiled_when_hot\ndef (\w+)", re.MULTILINE)
     return {f"{x.stem}.{name}" for x in sources for name in pattern.findall(x.read_text("utf-8"))}
 

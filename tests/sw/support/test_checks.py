@@ -20,13 +20,13 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q, round_shift, saturate
 from tmesh.core.tensor.golden import bounds, cordic, fixed, jacobi, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
-from tmesh.legacy.monogamy import concurrence, residual_tangle, support
-from tmesh.legacy.resident import floats, levels, schedule
-from tmesh.legacy.rounds.model.course import decide
-from tmesh.legacy.rounds.swarm.linear import linear
-from tmesh.legacy.sheaf import CellularSheaf, Incidence
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import checks
+from tmesh_legacy.monogamy import concurrence, residual_tangle, support
+from tmesh_legacy.resident import floats, levels, schedule
+from tmesh_legacy.rounds.model.course import decide
+from tmesh_legacy.rounds.swarm.linear import linear
+from tmesh_legacy.sheaf import CellularSheaf, Incidence
 
 RHO = np.array([[0.75, 0.125 - 0.25j], [0.125 + 0.25j, 0.25]])
 JOINT = np.kron(RHO, RHO)

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.sources import MODULES
 from tmesh.support import errors
 
 ROOT = Path(__file__).parents[3]
-SOURCES = [path for part in ("sw", "hw", "sim") for path in sorted((ROOT / part).rglob("*.py"))]
+SOURCES = list(MODULES.values())
 
 #: Exceptions that report no mistake of a user: bugs, and protocols of Python.
 OTHERS = {"AssertionError", "AttributeError", "KeyError", "SystemExit", "TypeError"}

@@ -103,7 +103,7 @@ def test_importing_writes_nothing() -> None:
     """Not even to look for a folder that can be written, nor with a home that cannot."""
     program = (
         _WATCH
-        + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion, tmesh.legacy.sheaf\n"
+        + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion, tmesh_legacy.sheaf\n"
     )
     environment = {"PATH": os.environ["PATH"], "HOME": "/dev/null"}
     done = subprocess.run(
@@ -119,7 +119,7 @@ def test_importing_writes_nothing() -> None:
 @pytest.mark.slow
 def test_compiled_functions_work_without_a_place_to_keep_them() -> None:
     program = (
-        "import numpy as np\nfrom tmesh.legacy.resident import levels\n"
+        "import numpy as np\nfrom tmesh_legacy.resident import levels\n"
         "print(levels.levels(np.array([[0, 1], [1, 2]]), False, 3).tolist())"
     )
     environment = {"PATH": os.environ["PATH"], "HOME": "/dev/null"}
@@ -131,7 +131,7 @@ def test_compiled_functions_work_without_a_place_to_keep_them() -> None:
 
 def test_compiled_functions_are_kept_in_the_cache_folder(tmp_path: Path) -> None:
     program = (
-        "import numpy as np, numba\nfrom tmesh.legacy.resident import levels\n"
+        "import numpy as np, numba\nfrom tmesh_legacy.resident import levels\n"
         "levels.levels(np.array([[0, 1], [1, 2]]), False, 3)\n"
         "print(repr(numba.config.CACHE_DIR))"
     )

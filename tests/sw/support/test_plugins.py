@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from tmesh.cli import main
-from tmesh.legacy.rounds.adversaries import kind
 from tmesh.simulation.network import GilbertElliott
 from tmesh.simulation.studies.cells import decode_cell, encode_cell, list_inputs, open_cell
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import plugins
 from tmesh.support.errors import SimulationError
+from tmesh_legacy.rounds.adversaries import kind
 
 PLUGIN = """\
 import sys
@@ -56,7 +56,7 @@ def test_an_edited_file_gives_another_class_and_another_cell():
 def test_a_plugin_does_not_replace_the_class_that_it_derives_from():
     load_with("return [1]")
     Path("shy.py").write_text(
-        "from tmesh.legacy.rounds.adversaries import kind\nclass Shy(kind('mute')): pass"
+        "from tmesh_legacy.rounds.adversaries import kind\nclass Shy(kind('mute')): pass"
     )
     mute = kind("mute")
     assert kind("shy.py:Shy").__bases__ == (mute,)

@@ -1,1 +1,1 @@
-from tmesh.core.relax.golden.relax import *
+from tmesh_robots.relax.golden.relax import *

@@ -1,1 +1,1 @@
-from tmesh.core.relax.commands import *
+from tmesh_robots.relax.commands import *

@@ -1,1 +1,1 @@
-from tmesh.poses.trails.recipe import *
+from tmesh_robots.poses.trails.recipe import *

@@ -1,1 +1,1 @@
-from tmesh.poses.ros.dds import *
+from tmesh_robots.poses.ros.dds import *

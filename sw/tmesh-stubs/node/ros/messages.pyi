@@ -1,1 +1,1 @@
-from tmesh.poses.ros.messages import *
+from tmesh_robots.poses.ros.messages import *

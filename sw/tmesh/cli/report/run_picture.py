@@ -108,11 +108,11 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     during fusion. Trails, maps, transactions and recorded stages have their own panels.
     """
     if answer.question.kind == "trail":
-        from tmesh.cli.poses.run_trail_panels import list_trail_panels
+        from tmesh_robots.cli.run_trail_panels import list_trail_panels
 
         return list_trail_panels(result, answer)
     if answer.question.kind == "map":
-        from tmesh.cli.poses.map_panels import list_map_panels
+        from tmesh_robots.cli.map_panels import list_map_panels
 
         return list_map_panels(result, answer)
     if answer.question.kind == "transaction":

@@ -33,8 +33,8 @@ class SectionReport:
         if not is_animated(answer.question, path):
             save_picture(result, path)
         elif answer.question.has_flight:
-            from tmesh.cli.poses.run_animation import save_animation
-            from tmesh.cli.poses.run_trail_panels import TrailScene
+            from tmesh_robots.cli.run_animation import save_animation
+            from tmesh_robots.cli.run_trail_panels import TrailScene
 
             save_animation(TrailScene.collect(result, answer), path)
         elif answer.question.kind == "transaction":

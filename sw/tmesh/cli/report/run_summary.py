@@ -106,11 +106,11 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
     """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
     if kind == "trail":
-        from tmesh.cli.poses.run_trail_summary import list_trail_rows
+        from tmesh_robots.cli.run_trail_summary import list_trail_rows
 
         return list_trail_rows(result, answer)
     if kind == "map":
-        from tmesh.cli.poses.map_outcome import list_map_rows
+        from tmesh_robots.cli.map_outcome import list_map_rows
 
         return list_map_rows(result, answer)
     if answer.error is not None and kind in ("choice", "transaction"):

@@ -43,7 +43,7 @@ def _list_rows(result: StreamResult) -> list[Row]:
         unit = f"{result.unit} from the present truth (rms), at most {result.worst_error:,.2f}"
         rows.append(("error", f"{result.error:,.2f}", unit.lstrip()))
     if result.logbook and result.logbook.digests:
-        from tmesh.cli.poses.flight_summary import list_flight_rows
+        from tmesh_robots.cli.flight_summary import list_flight_rows
 
         rows += list_flight_rows(result.logbook)
     if result.cycles:

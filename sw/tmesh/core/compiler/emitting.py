@@ -12,7 +12,6 @@ import hashlib
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -22,6 +21,7 @@ from tmesh.core.compiler import loading
 from tmesh.support import machine_code
 from tmesh.support.files import digest_sources
 from tmesh.support.machine_code import find_processor
+from tmesh.support.owners import locate_sources
 
 INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
@@ -317,7 +317,8 @@ class EmittedKernel:
 def _hash_sources() -> str:
     """Hash all files from which a kernel may take code or constants."""
     digest = hashlib.sha256()
-    for source in Path(__file__).parents[1], Path(machine_code.__file__):
+    sources = "tmesh/core", "tmesh/support/machine_code.py", "tmesh_robots/relax"
+    for source in locate_sources(*sources):
         digest_sources(digest, source)
     return digest.hexdigest()
 

@@ -34,8 +34,8 @@ from tmesh.support import older, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
-    from tmesh.core.relax.commands import Framework, RelaxCall, RelaxReply, Table
-    from tmesh.core.relax.host import RelaxHost
+    from tmesh_robots.relax.commands import Framework, RelaxCall, RelaxReply, Table
+    from tmesh_robots.relax.host import RelaxHost
 
 
 class Drivers(NamedTuple):
@@ -259,8 +259,7 @@ class TensorCore:
 
         `coordinates` (bodies, 5, 32) is where the bodies start. A body that is `silenced`
         (bodies, 32) feels forces, but exerts none. `schedule` has an entry for each sweep, and at
-        least one. `tmesh.core.relax.commands` has the formats, and `tmesh.core.relax.golden.relax`
-        the bits.
+        least one. `tmesh_robots.relax.commands` has the formats, and its `golden.relax` the bits.
 
         If `noisy`, the rows get random errors in all hypotheses but the first. Each `seed` from 0
         to 65,535 gives independent errors. `exempt` (links,) marks the links whose rows get none,

@@ -5,9 +5,9 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from tmesh.core.relax.commands import RelaxCall, RelaxReply
-    from tmesh.core.relax.host import RelaxHost
-    from tmesh.core.relax.operands import CheckedCall
+    from tmesh_robots.relax.commands import RelaxCall, RelaxReply
+    from tmesh_robots.relax.host import RelaxHost
+    from tmesh_robots.relax.operands import CheckedCall
 
 
 class LazyRelax:

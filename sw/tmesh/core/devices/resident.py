@@ -1,4 +1,4 @@
-"""The calls of a device on resident states, which load their code from `tmesh.legacy`."""
+"""The calls of a device on resident states, which load their code from `tmesh_legacy`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tmesh.support import older
 class ResidentStates:
     """The calls of a `Device` on Bloch vectors that stay in its memory. No fusion uses them.
 
-    `tmesh.legacy.resident.store.StateStore` describes and executes each call.
+    `tmesh_legacy.resident.store.StateStore` describes and executes each call.
     """
 
     _store: older.StateStore | None = None

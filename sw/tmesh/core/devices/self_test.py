@@ -284,7 +284,7 @@ def _draw_products(rng: Rng, config: CoreConfig, size: int) -> _Batch:
 
 def _draw_frameworks(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     """Draw a call of RELAX. The greatest size fills the memories of a board for trails."""
-    from tmesh.core.relax import commands as relax
+    from tmesh_robots.relax import commands as relax
 
     def draw_table(dtype: np.dtype[np.void], fields: dict[str, relax.Field], count: int) -> Any:
         table = np.empty(count, dtype)

@@ -54,7 +54,7 @@ Record = Mapping[str, Bits]
 _ADDRESS, _PAIR, _FLAG, _WIDTH = Bits(16), Bits(16, count=2), Bits(1), Bits(9)
 _LOGARITHM, _POINT = Bits(12, True), Bits(16, True, 2)
 
-#: Fields that have a name from `tmesh.core.relax.commands` have its meaning too.
+#: Fields that have a name from `tmesh_robots.relax.commands` have its meaning too.
 BODY: Record = {
     "body": _ADDRESS,
     "mobility": Bits(12, True, COORDINATES),

@@ -49,9 +49,9 @@ class Colluder(SectionAgent):
     #: Its joint lie about the links of frames: a key of
     #: `tmesh.simulation.adversaries.false_links.LINK_LIES`.
     link_lie: ClassVar[str] = ""
-    #: Its joint lie about a map: a key of `tmesh.simulation.poses.false_worlds.MAP_LIES`.
+    #: Its joint lie about a map: a key of `tmesh_robots.simulation.false_worlds.MAP_LIES`.
     map_lie: ClassVar[str] = ""
-    #: Its joint lie about trails: a key of `tmesh.simulation.poses.false_ranges.TRAIL_LIES`.
+    #: Its joint lie about trails: a key of `tmesh_robots.simulation.false_ranges.TRAIL_LIES`.
     trail_lie: ClassVar[str] = ""
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:

@@ -7,12 +7,12 @@ import marshal
 import sys
 from collections.abc import Callable, Mapping
 from importlib import metadata
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from tmesh.support.errors import InvalidInput, SimulationError
 from tmesh.support.files import digest_sources
+from tmesh.support.owners import locate_sources
 from tmesh.support.user_code import Imports, digest_bytes, digest_loaded, scan_imports
 
 #: A measurement: a cell and a seed in, a JSON value out. Worker processes import it, so it is a
@@ -21,6 +21,9 @@ Measure = Callable[[Mapping[str, Any], int], Any]
 
 #: The libraries whose random numbers, graphs or arithmetic may change with their minor version.
 LIBRARIES = ("networkx", "numba", "numpy", "scipy")
+
+#: The packages whose sources stand for the version of T-MESH.
+_HASHED_PACKAGES = "tmesh", "tmesh_robots", "tmesh_legacy", "tmesh_lab"
 
 #: Imports through which no code of T-MESH can reach a result.
 _INDEPENDENT = (
@@ -59,7 +62,7 @@ def identify_code(measure: Measure) -> Code:
     path = Path(function.__code__.co_filename)
     if not path.is_file():
         source, imports = marshal.dumps(function.__code__), Imports({}, {"tmesh"})
-    elif function.__module__.startswith(("tmesh.", "tmesh_lab.")):
+    elif function.__module__.partition(".")[0] in _HASHED_PACKAGES:
         source, imports = b"", Imports({}, {"tmesh"})
     else:
         source = path.read_bytes()
@@ -108,10 +111,8 @@ def check_code(measure: Measure, code: Code) -> None:
 def sources_digest() -> bytes:
     """Return a 32-byte hash of T-MESH's source files, to tell which code produced a result."""
     digest = hashlib.sha256()
-    for package in ("tmesh", "tmesh_lab"):
-        spec = find_spec(package)  # this finds the files without loading the package
-        if spec is not None and spec.origin is not None:
-            digest_sources(digest, Path(spec.origin).parent)
+    for folder in locate_sources(*_HASHED_PACKAGES):
+        digest_sources(digest, folder)
     return digest.digest()
 
 

@@ -1,6 +1,6 @@
 """The keys and members of `Scenario` that only earlier releases use.
 
-`tmesh.legacy.first_release` implements them, and is loaded at their first use.
+`tmesh_legacy.first_release` implements them, and is loaded at their first use.
 """
 
 from pathlib import Path

@@ -22,7 +22,7 @@ from tmesh.simulation.swarm.question import Question
 from tmesh.support.pickles import restore_fields
 
 if TYPE_CHECKING:
-    from tmesh.simulation.poses.levels import LevelScore
+    from tmesh_robots.simulation.levels import LevelScore
 
 
 #: The most reports that the baseline of a map fits. More would take it minutes.
@@ -144,11 +144,11 @@ class Answer:
 
         The dict is empty for kinds other than trail and map, and for more than 256 reports.
         """
-        from tmesh.poses.trails.frontend.trail import Trail
-        from tmesh.simulation.poses.flights import Flight
-        from tmesh.simulation.poses.least_squares import fit_least_squares
-        from tmesh.simulation.poses.plain_ranges import fit_plainly
-        from tmesh.simulation.poses.site import Site
+        from tmesh_robots.poses.trails.frontend.trail import Trail
+        from tmesh_robots.simulation.flights import Flight
+        from tmesh_robots.simulation.least_squares import fit_least_squares
+        from tmesh_robots.simulation.plain_ranges import fit_plainly
+        from tmesh_robots.simulation.site import Site
 
         if not isinstance(self.truth, Site | Flight) or len(self.reports) > MAX_BASELINE_REPORTS:
             return {}

@@ -23,8 +23,8 @@ from tmesh.simulation.swarm.trials import draw_trial
 from tmesh.simulation.swarm.world import check_core, draw_scene
 
 if TYPE_CHECKING:
-    from tmesh.simulation.poses.logbook import Logbook
     from tmesh.simulation.swarm.scenario import Scenario
+    from tmesh_robots.simulation.logbook import Logbook
 
 
 @dataclasses.dataclass(frozen=True)

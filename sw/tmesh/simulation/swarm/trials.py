@@ -25,8 +25,8 @@ from tmesh.simulation.swarm.tables import load_commit_beliefs
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
-    from tmesh.simulation.poses.logbook import Logbook
     from tmesh.simulation.swarm.scenario import Scenario
+    from tmesh_robots.simulation.logbook import Logbook
 
 
 @dataclasses.dataclass(frozen=True)
@@ -343,14 +343,14 @@ class FramesTrial(Trial):
 
 #: The trial of each kind, by its module and class. A run loads only those that it needs.
 _TRIALS = {
-    "choice": "swarm.trials:ChoiceTrial",
-    "point": "swarm.trials:PointTrial",
-    "direction": "swarm.trials:DirectionTrial",
-    "attitude": "swarm.trials:AttitudeTrial",
-    "frames": "swarm.trials:FramesTrial",
-    "transaction": "swarm.trials:TransactionTrial",
-    "map": "poses.pose_trials:MapTrial",
-    "trail": "poses.pose_trials:TrailTrial",
+    "choice": "tmesh.simulation.swarm.trials:ChoiceTrial",
+    "point": "tmesh.simulation.swarm.trials:PointTrial",
+    "direction": "tmesh.simulation.swarm.trials:DirectionTrial",
+    "attitude": "tmesh.simulation.swarm.trials:AttitudeTrial",
+    "frames": "tmesh.simulation.swarm.trials:FramesTrial",
+    "transaction": "tmesh.simulation.swarm.trials:TransactionTrial",
+    "map": "tmesh_robots.simulation.pose_trials:MapTrial",
+    "trail": "tmesh_robots.simulation.pose_trials:TrailTrial",
 }
 
 
@@ -362,7 +362,7 @@ def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Tr
     """
     if question.kind not in _TRIALS:
         raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
-    trial_type = pkgutil.resolve_name(f"tmesh.simulation.{_TRIALS[question.kind]}")
+    trial_type = pkgutil.resolve_name(_TRIALS[question.kind])
     return trial_type(question, scene, rng)
 
 

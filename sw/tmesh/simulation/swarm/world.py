@@ -257,11 +257,11 @@ class SectionWorld(SwarmWorld):
             errors = trial.measure_errors(value, frames)
         placed = protection = None
         if value is not None and trial.question.kind in ("trail", "map"):
-            from tmesh.simulation.poses.site import select_placed
+            from tmesh_robots.simulation.site import select_placed
 
             placed = len(select_placed(value.result, self.scene.honest)) / len(self.scene.honest)
         if value is not None and value.answer is not None and trial.question.has_flight:
-            from tmesh.simulation.poses.levels import compare_levels, score_levels
+            from tmesh_robots.simulation.levels import compare_levels, score_levels
 
             honest = np.isin(range(self.scenario.agents), self.scene.honest)
             truth = trial.truth.truth[:, -1]

@@ -5,10 +5,10 @@ import re
 from pathlib import Path
 
 import tmesh
-from tmesh.cli.poses.fused_trails import FusedTick, build_record, format_csv
-from tmesh.cli.poses.fused_trails_summary import format_summary
-from tmesh.cli.poses.levels import format_level, summarise_levels
 from tmesh.formats import ReadOptions, read_trails
+from tmesh_robots.cli.fused_trails import FusedTick, build_record, format_csv
+from tmesh_robots.cli.fused_trails_summary import format_summary
+from tmesh_robots.cli.levels import format_level, summarise_levels
 
 EXAMPLE = Path(__file__).parents[4] / "examples" / "trails.csv"
 

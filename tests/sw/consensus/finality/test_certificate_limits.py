@@ -10,8 +10,8 @@ from tmesh.consensus.finality import Act, Certificate, ValueCertificate, Vote
 from tmesh.consensus.finality.certificate import split
 from tmesh.consensus.finality.slot import Deciders, Slot
 from tmesh.consensus.wire import KeySet
-from tmesh.legacy.rounds.decision import Decision
 from tmesh.support.errors import InvalidCertificate, InvalidInput
+from tmesh_legacy.rounds.decision import Decision
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 WEST = tmesh.fuse(["west"]).verdict

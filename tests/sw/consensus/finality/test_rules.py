@@ -253,7 +253,7 @@ def votes_of(state: State, author: int) -> int:
     return sum(signers >> author & 1 for _, signers in state.tallies)
 
 
-#: Of one author, as `tmesh.legacy.rounds.voter` states it.
+#: Of one author, as `tmesh_legacy.rounds.voter` states it.
 MOST = 5 * (2 * HORIZON + 1) + 2
 
 epochs = st.sampled_from([1, 2, HORIZON, 1000, 10_000, (1 << 32) - 1])

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
-from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.rules import SwarmRules
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)
 LINKS = [(0, 1), (0, 6), (1, 2), (3, 4)]

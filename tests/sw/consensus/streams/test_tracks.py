@@ -13,13 +13,13 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from tests.sw.poses.trails.worlds import World, mark_wrong
+from extras.robots.tests.poses.trails.worlds import World, mark_wrong
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamName
 from tmesh.consensus.streams.lineage import Lineage
 from tmesh.core.devices import open_device
-from tmesh.poses.trails.frontend.backlog import TrailBacklog
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
+from tmesh_robots.poses.trails.frontend.backlog import TrailBacklog
 
 from .harness import Swarm
 from .oracle import split_proposal

@@ -15,7 +15,7 @@ from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
-from tmesh.simulation.poses.flights import draw_flight
+from tmesh_robots.simulation.flights import draw_flight
 
 pytestmark = pytest.mark.slow
 

@@ -13,8 +13,8 @@ from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.legacy.sweeps.unit_model import unpack_qubits
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_legacy.sweeps.unit_model import unpack_qubits
 
 FORMATS = range(8, 17)
 

@@ -1,4 +1,4 @@
-"""The golden model of arithmetic 3. tests/lab/test_accuracy.py has its bounds against float64."""
+"""The golden model of arithmetic 3. The lab's test_accuracy.py has its bounds against float64."""
 
 import hashlib
 

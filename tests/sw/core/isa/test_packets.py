@@ -7,11 +7,11 @@ from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa import packets, tables
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Status
+from tmesh_legacy.sim.engine_packets import engine_config
 from tmesh_sim.engine_packets import packet
-from tmesh_sim.legacy.engine_packets import engine_config
 
 ROOT = Path(__file__).parents[4]
-PAGES = "docs/reference/packets.md", "sw/tmesh/legacy/FORMATS.md"
+PAGES = "docs/reference/packets.md", "extras/legacy/tmesh_legacy/FORMATS.md"
 
 
 def test_documented_tables_are_those_of_the_code() -> None:

@@ -22,7 +22,7 @@ from tmesh.core.link import dma
 from tmesh.simulation.swarm import Scenario
 from tmesh.simulation.swarm.stream_world import StreamWorld
 from tmesh.support.errors import LinkError, NotSupported
-from tmesh_sim.poses.relax_operands import draw_operands
+from tmesh_robots.sim.relax_operands import draw_operands
 
 SMALL = dataclasses.replace(
     CONFIGS["zynq7020-trail"], relax_lanes=2, relax_movers=1, iterative=True

@@ -23,8 +23,6 @@ from tmesh.consensus.finality.rules import Rules
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
-from tmesh.legacy.rounds.decision import succession
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.handover import seal_transfer
 from tmesh.node.home import SWARM, Home
 from tmesh.node.node import Node
@@ -32,6 +30,8 @@ from tmesh.node.protocols import name_reserved_slot
 from tmesh.node.storage.archive import Archive
 from tmesh.node.testnet import find_members
 from tmesh.support.errors import InvalidInput
+from tmesh_legacy.rounds.decision import succession
+from tmesh_legacy.rounds.rules import RULES
 
 
 async def change_members(nodes, folders, rules=None):

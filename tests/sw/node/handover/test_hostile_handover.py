@@ -22,9 +22,6 @@ from tests.sw.node.swarms import (
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.wire import Signer, keys
-from tmesh.legacy.rounds.agent.message import VERSION
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import catch_up
 from tmesh.node.handover import successors
 from tmesh.node.handover.seal import Seal
@@ -32,6 +29,9 @@ from tmesh.node.home import SEALS, SUCCESSORS, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_legacy.rounds.agent.message import VERSION
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.rules import RULES
 
 from .test_handover import certify_offline, change_members
 

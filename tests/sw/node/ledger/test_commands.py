@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.ports import find_free_ports
 from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.swarms import make_folders
-from tests.sw.poses.ros.ports import find_free_ports
 from tests.test_released import run_nodes
 from tests.waiting import PATIENCE, run_patiently
 from tmesh import Client, InvalidInput, LinkError

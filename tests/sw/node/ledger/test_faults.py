@@ -14,9 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from tests.ports import find_free_ports
 from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.swarms import Air, make_folders, read_cards, simulated
-from tests.sw.poses.ros.ports import find_free_ports
 from tests.waiting import wait_until
 from tmesh import Client, LinkError, Node, TMeshError, merge
 from tmesh.node import testnet

@@ -9,11 +9,11 @@ from hypothesis import strategies as st
 
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.wire import KeySet
-from tmesh.legacy.rounds.decision import Decision
-from tmesh.legacy.rounds.host import concerns
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import FileError, InvalidInput
+from tmesh_legacy.rounds.decision import Decision
+from tmesh_legacy.rounds.host import concerns
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 

@@ -14,9 +14,9 @@ from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import Frames, encode_evidence
-from tmesh.legacy.rounds.decision import Decision
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import FileError, InvalidCertificate, UnknownVersion
+from tmesh_legacy.rounds.decision import Decision
 
 AGENTS = Swarm(scripted=range(4))
 GENESIS = AGENTS.genesis

@@ -10,12 +10,12 @@ import pytest
 
 from tests.sw.faults import Disk, Killed, disk, each_failure
 from tmesh.consensus.wire import KeySet
-from tmesh.legacy.ledger import CorruptJournal, InvalidEvent, Kind, Ledger
-from tmesh.legacy.rounds.agent.proof import LARGEST as LARGEST_PROOF
-from tmesh.legacy.rounds.agent.records import Record, RecordKind
 from tmesh.node.storage import Journal
 from tmesh.node.storage import journal as journals
 from tmesh.node.storage.journal import LARGEST
+from tmesh_legacy.ledger import CorruptJournal, InvalidEvent, Kind, Ledger
+from tmesh_legacy.rounds.agent.proof import LARGEST as LARGEST_PROOF
+from tmesh_legacy.rounds.agent.records import Record, RecordKind
 
 #: Before the first record, and before the bytes of each.
 START, HEAD = 40, 12

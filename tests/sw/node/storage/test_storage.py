@@ -7,9 +7,9 @@ import sqlite3
 import pytest
 
 from tests.sw.node.swarms import EAST, WEST, decide_all, make_swarm, running, simulated
-from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.home import BELIEFS, Home
 from tmesh.node.storage import beliefs
+from tmesh_legacy.rounds.rules import RULES
 
 PROTOCOLS = pytest.mark.parametrize("rules", [None, RULES], ids=["sections", "rounds"])
 

@@ -7,10 +7,10 @@ import functools
 import numpy as np
 import pytest
 
+from extras.robots.tests.poses.trails.messages.test_formats import TILT, TRIANGLE, to_value
 from tests.sw.node.swarms import make_swarm, running, simulated
 from tests.sw.node.test_control import serving
 from tests.sw.node.test_streams import await_certificate
-from tests.sw.poses.trails.messages.test_formats import TILT, TRIANGLE, to_value
 from tmesh.cli import main
 from tmesh.consensus.streams import StreamName, TickCertificate
 from tmesh.consensus.streams.message import MAX_CHECKPOINT_BYTES, CheckpointMessage
@@ -19,10 +19,10 @@ from tmesh.node.home import SWARM
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import BULK_BYTES, LARGEST
 from tmesh.node.streams.recording import read_certificates
-from tmesh.poses.trails.messages.checkpoint import EDGE, FLOOR, FRAME, NODE, Checkpoint
-from tmesh.poses.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
-from tmesh.poses.trails.messages.report import MAX_TARGETS
-from tmesh.poses.trails.recipe import RECIPE
+from tmesh_robots.poses.trails.messages.checkpoint import EDGE, FLOOR, FRAME, NODE, Checkpoint
+from tmesh_robots.poses.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
+from tmesh_robots.poses.trails.messages.report import MAX_TARGETS
+from tmesh_robots.poses.trails.recipe import RECIPE
 
 ROBOTS, LANDMARKS = 160, 1024
 

@@ -13,11 +13,11 @@ from typer.testing import CliRunner
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.formats.tidy import load_runs
-from tmesh.legacy.rounds.model.course import decide
 from tmesh.simulation.campaigns import Store, spawn_seeds
 from tmesh.simulation.network import GilbertElliott
 from tmesh.simulation.studies.study import Runs, Study
 from tmesh_lab.legacy.experiments import ether
+from tmesh_legacy.rounds.model.course import decide
 
 STUDY = """
 scenario = "base.toml"

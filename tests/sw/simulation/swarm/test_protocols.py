@@ -22,7 +22,7 @@ import sys
 from tmesh.cli import main
 for command in ("--help", "run point.toml --json run.json", "campaign study.toml --workers 1"):
     assert main(command.split()) == 0
-print("loaded:", *sorted(m for m in sys.modules if m.startswith(("tmesh.legacy.", "tmesh_lab"))))
+print("loaded:", *sorted(m for m in sys.modules if m.startswith(("tmesh_legacy.", "tmesh_lab"))))
 """
 
 

@@ -8,10 +8,10 @@ from scipy.optimize import least_squares
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.fusion import Sensor
-from tmesh.simulation.poses.false_worlds import MAP_LIES
-from tmesh.simulation.poses.least_squares import fit_least_squares
-from tmesh.simulation.poses.site import Site, Surveyor
 from tmesh_lab.experiments.poses.worlds import World, draw_world
+from tmesh_robots.simulation.false_worlds import MAP_LIES
+from tmesh_robots.simulation.least_squares import fit_least_squares
+from tmesh_robots.simulation.site import Site, Surveyor
 
 EXACT = Sensor(metres=0, range_share=0, bearing_degrees=0, max_range=30)
 

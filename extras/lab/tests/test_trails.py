@@ -1,0 +1,90 @@
+"""Each table of `tmesh measure trail` runs, and its figures count what happens."""
+
+import dataclasses
+import json
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import RigidTransform
+from typer.testing import CliRunner
+
+from tests.ports import find_free_ports
+from tmesh.cli.main import app
+from tmesh.support.errors import InvalidInput
+from tmesh_lab.experiments import live
+from tmesh_lab.experiments.trails import ablations, accuracy, stream
+from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
+from tmesh_lab.legacy.experiments import trail_tables
+
+
+def measure(table, only):
+    return list(table(Plan(range(2), only)))
+
+
+def test_the_command_prints_the_chosen_rows_and_stores_them(tmp_path):
+    options = ["--seeds", "3", "--first-seed", "5", "--only", "^7", "--json"]
+    result = CliRunner().invoke(app, ["measure", "trail", "honest", *options, f"{tmp_path}/a.json"])
+    assert result.exit_code == 0, result.output
+    assert "\n| 7 drones, f = 2 | 3 | 0 |" in result.output
+    (row,) = json.loads((tmp_path / "a.json").read_text())
+    assert 0.03 < float(row["best, m"]) < 0.2
+    assert 0.7 < float(row["ratio"]) < 1.6
+
+
+def test_a_table_refuses_rows_that_it_lacks():
+    with pytest.raises(InvalidInput, match="in none of 7 drones"):
+        measure(trail_tables.measure_honest, "8 drones")
+    with pytest.raises(InvalidInput, match="needs the folder --data"):
+        measure(trail_tables.measure_real, "")
+
+
+def test_the_figures_count_only_honest_robots_and_tell_poses_from_positions():
+    (case,) = SwarmSetup(7, 2).draw_cases(range(1))
+    places = dict(enumerate(case.truth[:, :3] + np.outer(np.arange(7) == 3, [0, 0, 2])))
+
+    def judge(placed, colluders=()):
+        poses = {robot: RigidTransform.from_translation(places[robot]) for robot in placed}
+        value = SimpleNamespace(poses=poses, positions=places)
+        return CaseRun.judge(dataclasses.replace(case, colluders=colluders), value, {})
+
+    runs = CaseRuns(
+        [judge(range(7)), judge(range(7), (3,)), judge(range(3)), CaseRun.judge(case, None, {})]
+    )
+    assert (runs.off, runs.robots_off, runs.located_off) == (1, 1, 2)
+    assert (runs.placed, runs.located) == (16 / 27, 20 / 27)
+    assert runs.error == pytest.approx(0, abs=1e-9)
+
+
+def test_the_total_of_the_lies_sums_their_runs():
+    *lies, total = measure(accuracy.measure_lies, "2 of 7")
+    assert [row["runs"] for row in lies] == [2] * 8
+    assert (total["colluders, lie"], total["runs"]) == ("2 of 7, all lies", 16)
+
+
+def test_the_hard_cases_include_spoofed_positions():
+    blocked, spoofed = measure(accuracy.measure_hard, "(blocked links|spoofed), 7")
+    assert blocked["runs"] == spoofed["runs"] == 2
+    assert spoofed["both found"] > 0
+
+
+@pytest.mark.long
+def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
+    monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
+    rows = {
+        row["without"].partition(";")[0]: row
+        for row in measure(ablations.measure_ablations, "^(?!tracking|levels)")
+    }
+    assert [*rows] == [
+        name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part
+    ]
+    rigid = rows["six pieces for a trail"]
+    assert float(rigid["error, m"]) < float(rigid["error, m, without"]) < 0.3
+
+
+@pytest.mark.long
+def test_real_nodes_certify_a_stream_of_trails(monkeypatch):
+    monkeypatch.setattr(live, "PORTS", [find_free_ports(7)])
+    (row,) = measure(stream.measure_stream, "nodes$")
+    assert float(row["certified, %"]) > 0
+    assert float(row["RMSE, m"]) < 0.3

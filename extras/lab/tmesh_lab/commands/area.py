@@ -1,0 +1,66 @@
+"""`tmesh measure area`: FPGA cell counts before place and route."""
+
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+from tmesh.support.errors import InvalidInput
+
+#: The standalone blocks that `--families` synthesises.
+BLOCKS = (
+    "auditor f=16",
+    "complex-multiplier width=18",
+    "cordic f=16",
+    "eigensolver f=16 n=4 cordics=1 iterative=true",
+    "eigensolver f=16 n=4 cordics=1",
+    "pauli-lane f=16",
+)
+
+
+def area(
+    families: Annotated[
+        bool,
+        typer.Option(
+            "--families",
+            help="Count the cells of single blocks instead, on FPGAs of three vendors.",
+        ),
+    ] = False,
+    json_path: JsonPath = None,
+    soc: Annotated[
+        bool,
+        typer.Option("--soc", help="Count the cells of the engines for Zynq and Kria instead."),
+    ] = False,
+    routed: Annotated[
+        bool,
+        typer.Option("--routed", help="Route the exported tensor blocks on an ECP5 instead."),
+    ] = False,
+    only: Annotated[
+        str, typer.Option(help="With --routed: route only this form, such as 'tensor-jacobi n=3'.")
+    ] = "",
+    lanes: Annotated[
+        bool,
+        typer.Option(
+            "--lanes", help="Count the cells of the step's lanes in an UltraScale+ instead."
+        ),
+    ] = False,
+) -> None:
+    """Count the ECP5 cells of each named core configuration, before place and route."""
+    from tmesh_hw.catalogue import block
+    from tmesh_lab.fpga import area, xilinx
+    from tmesh_lab.fpga import families as others
+
+    check_outputs(json_path)
+    if only and not routed:
+        raise InvalidInput("only: it needs --routed")
+    if families:
+        cell_counts = others.report({name: block(name) for name in BLOCKS})
+    elif lanes:
+        cell_counts = xilinx.report_lanes()
+    elif routed:
+        from tmesh_lab.fpga import routing
+
+        cell_counts = routing.report(only)
+    else:
+        cell_counts = (xilinx if soc else area).report()
+    write_json(json_path, cell_counts)

@@ -1,0 +1,346 @@
+"""`tmesh measure accuracy`: the integer model's errors against float64, beside their bounds.
+
+The hardware gives the same bits as the model, so this is its accuracy too. All operands are exactly
+representable in the fixed-point format, except the rotation and angle of a Pauli step, and the
+frames and rotation of WEIGH. The eigensolver's bounds are empirical, because a worst-case analysis
+of its dozens of rotations would be too loose to be useful.
+"""
+
+import dataclasses
+from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor.commands import FRACTION
+from tmesh.core.tensor.golden import bounds, cordic, entropy, fixed, jacobi, reference
+from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.reference import SYMMETRIC
+from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
+from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
+from tmesh_lab.experiments.loop_accuracy import measure_purify, measure_weigh
+from tmesh_legacy.resident import floats, fractions, pauli
+from tmesh_sim.operands import operators, spectra, states
+
+#: Cases computed at a time.
+CHUNK = 50_000
+
+#: The number of pairs of states that are tried with each operator.
+EACH = 1_000
+
+#: Each kind of spectrum gets the number of cases divided by this.
+SPECTRAL_SHARE = 10
+
+
+@dataclasses.dataclass(frozen=True)
+class AccuracyRow:
+    """A row of the accuracy table: an operation's largest measured error, and its error bound.
+
+    `work` names the operation, and `cases` is the number of random operands tried. Error and bound
+    are in LSB, unless `work` names another unit. If an operation normalises its result by dividing
+    by a trace, a small trace amplifies the error. Error and bound are then multiplied by that
+    trace.
+    """
+
+    work: str
+    f: int
+    cases: int
+    measured: float
+    bound: float
+
+
+def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]:
+    """Draw `n` pairs of 2×2 density matrices in Q(2, f), as two arrays (n, 2, 2, 2).
+
+    The last axis holds the real and imaginary part. A pair is one of four kinds: two independent
+    states, two equal states, two opposite Bloch vectors, or an almost fully mixed state with a
+    random one.
+    """
+    a, b = states(rng, n, f), states(rng, n, f)
+    opposite = np.flip(a, axis=(1, 2)) * np.array([[1, -1], [-1, 1]])[..., None]
+    half: IntArray = fixed.identity(2, f) >> 1
+    tiny = half + np.array([[1, -1], [-1, 1]])[..., None] * (rng.integers(0, 4, (n, 1, 1, 1)))
+    tiny[..., 0, 0, 1] = tiny[..., 1, 1, 1] = 0
+    tiny[..., 1, 0, 1] = -tiny[..., 0, 1, 1]
+    kind = rng.integers(0, 6, n)[:, None, None, None]
+    a = np.where(kind == 5, tiny, a)
+    return a, np.select([kind == 3, kind == 4], [a, opposite], b)
+
+
+def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Yield the accuracy table's rows for `fixed.evolve`, which applies an operator to two states.
+
+    It compares Q(2, f) with float64 on `n` random cases. The operators are unitaries, projectors,
+    and copies of these scaled down by a random factor.
+    """
+    a, b = pairs(rng, n, f)
+    u = operators(rng, n, f)
+    shrunk = rng.random(n) < 0.2
+    factor = np.where(shrunk, 2 ** rng.uniform(-4, 0, n), 1.0)[:, None, None, None]
+    u = np.rint(u * factor).astype(np.int64)
+    exact_u = _value(u, f)
+    unitary = ~shrunk & (np.linalg.norm(exact_u, axis=(1, 2)) > 1.9)
+    first, second, p = reference.evolve(exact_u, _value(a, f), _value(b, f))
+    got = fixed.evolve(u, a, b, f)
+    weights = _lsb(np.abs(Q(2, f).value(got.weight) - p), f)
+    error = np.maximum(
+        _worst(_value(got.states[:, 0], f) - first, f),
+        _worst(_value(got.states[:, 1], f) - second, f),
+    )
+    bound = np.array([bounds.evolve(x, f) for x in p])
+    fits = (p >= 2.0**-8 * (1 + 1e-6)) & ~got.vanished
+    assert np.all(error[fits] <= bound[fits]), "an evolve is off by more than its bound"
+    for name, rows in (("evolve, unitary", unitary), ("evolve, any other: error·p", ~unitary)):
+        here = rows & fits
+        measured, limit = ((x * p)[here].max() for x in (error, bound))
+        yield AccuracyRow(name, f, int(here.sum()), float(measured), float(limit))
+    yield AccuracyRow("weight p", f, n, float(weights.max()), bounds.WEIGHT)
+
+
+def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Yield the accuracy table's rows for five operations, from about `n` random cases in Q(2, f).
+
+    They are the swap test, purification, the Kronecker product, combining two Bloch vectors, and
+    the conjugation U X U† of a matrix X by an operator U.
+    """
+    a, b = pairs(rng, n, f)
+    exact_a, exact_b = _value(a, f), _value(b, f)
+    symmetric = Q(2, f).quantise(np.stack([SYMMETRIC.real, SYMMETRIC.imag], axis=-1))
+    state, _, _ = reference.evolve(SYMMETRIC, exact_a, exact_b)
+    got = _value(fixed.evolve(symmetric, a, b, f).states[:, 0], f)
+    yield AccuracyRow("interfere", f, n, float(_worst(got - state, f).max()), bounds.INTERFERE)
+    rho = a
+    for kappa in (2, 4, 8):
+        rho = fixed.square(rho, f).states[:, 0]
+        error = _worst(_value(rho, f) - reference.purify(exact_a, kappa), f)
+        yield AccuracyRow(f"purify, κ = {kappa}", f, n, float(error.max()), bounds.purify(kappa))
+    k, _ = fixed.kron(a, b, f, fine=False)
+    joint = reference.kron(exact_a, exact_b)
+    yield AccuracyRow("kron", f, n, float(_worst(_value(k, f) - joint, f).max()), bounds.KRON)
+    yield _meeting_row(rng, n, f)
+    u = operators(rng, n, f)
+    y, _ = fixed.round_joint(fixed.operator_mac(u, k, u, f, hermitian=True)[0], f)
+    error = _worst(_value(y, f) - reference.conjugate(_value(u, f), _value(k, f)), f)
+    yield AccuracyRow("conjugate", f, n, float(error.max()), bounds.CONJUGATE)
+
+
+def _meeting_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
+    """Measure the fixed-point error of combining two Bloch vectors under random unitaries.
+
+    Returns the accuracy table's row for `pauli.evolve`, from about `n` pairs of vectors in Q(2, f).
+    """
+    unit, worst = 1 << f, 0.0
+    count = max(1, n // EACH)
+    g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
+    for c in pauli.transfer(np.linalg.qr(g)[0]):
+        r = rng.normal(size=(2, 3, EACH))
+        r /= np.linalg.norm(r, axis=1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (2, 1, EACH))
+        own, other = np.trunc(r * unit)
+        for form in c:
+            got, _ = pauli.evolve(np.rint(form * unit), own, other, f)
+            exact = floats.meet(form, own / unit, other / unit) * unit
+            worst = max(worst, float(np.abs(got - exact).max()))
+    return AccuracyRow("meeting (Bloch vector)", f, 2 * count * EACH, worst, bounds.MEET)
+
+
+def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Measure the fixed-point errors of the commands UPDATE, INTERFERE, EVOLVE and OBSERVE.
+
+    Yields rows of the accuracy table, each from about `n` random operands in Q(2, f).
+    """
+    unit = 1 << f
+    own, b = _vectors(rng, (2, n), f)
+    others = _vectors(rng, (n, 8), f)
+    present = rng.random((n, 8)) < 0.9
+    for dephase in (False, True):
+        fraction = fractions.mean(own, others, present, dephase, f)
+        exact = own + np.sum(others * present[..., None], axis=1)
+        exact = exact / (unit * (1 + np.sum(present, axis=1))[:, None])
+        exact[:, :2] *= not dephase
+        for squarings, kappa in enumerate((1, 2, 4, 8)):
+            got, _ = fractions.settle(fraction, squarings, f)
+            error = np.abs(got - floats.squared(exact, squarings) * unit).max()
+            name = f"agent round, κ = {kappa}{', dephased' if dephase else ''} (Bloch vector)"
+            yield AccuracyRow(name, f, n, float(error), bounds.agent_round(kappa))
+    fraction = fractions.interfere(own, b, f)
+    got, _ = fractions.settle(fraction, 0, f)
+    visibility = (3 + np.sum(own * b, axis=1) / unit**2) / 4
+    error = np.abs(got - (own + b) / (2 * visibility[:, None])).max()
+    yield AccuracyRow("swap test (Bloch vector)", f, n, float(error), bounds.SWAP_TEST)
+    yield _weighted_row(rng, n, f)
+    observation, length = fractions.observe(own, f), np.linalg.norm(own, axis=1) / unit
+    error = np.abs(observation.eigenvalues[:, 1] - (1 + length) / 2 * unit).max()
+    yield AccuracyRow("observed eigenvalue", f, n, float(error), bounds.EIGENVALUE[2])
+    gap = np.abs(observation.entropy / unit - reference.binary_entropy(length)).max() * 1e3
+    yield AccuracyRow("observed entropy in mnat", f, n, float(gap), bounds.entropy(f) * 1e3)
+
+
+def _weighted_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
+    """Measure the fixed-point error of combining two states under random non-unitary operators.
+
+    That operation, `fractions.weigh`, normalises its result by dividing by a trace. A small trace
+    amplifies the error, so the returned table row has the error multiplied by the trace. The
+    operators have spectral norm 1.
+    """
+    unit, worst = 1 << f, 0.0
+    count = max(1, n // EACH)
+    g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
+    for u in g / np.linalg.norm(g, ord=2, axis=(1, 2))[:, None, None]:
+        own, other = _vectors(rng, (2, EACH), f)
+        for form in pauli.forms(pauli.rows(u)):
+            fraction = fractions.weigh(np.rint(form * unit).astype(np.int64), own, other, f)
+            got, _ = fractions.settle(fraction, 0, f)
+            *vector, p = floats.meet(form, own.T / unit, other.T / unit)
+            error = np.abs(got.T * p - np.stack(vector) * unit)[:, ~fraction.vanished]
+            worst = max(worst, float(error.max(initial=0.0)))
+    return AccuracyRow("weighted meeting: error·p", f, 2 * count * EACH, worst, bounds.WEIGHTED)
+
+
+def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArray:
+    """Draw random Bloch vectors, as integers (*shape, 3) in Q(2, f).
+
+    Their lengths are 1 (a pure state), 1/1.2, or 0.001 (an almost fully mixed state).
+    """
+    r = rng.normal(size=(*shape, 3))
+    r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (*shape, 1))
+    return np.trunc(r * (1 << f)).astype(np.int64)
+
+
+def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Yield the accuracy table's rows for fixed-point eigenvalues, eigenvectors and entropy.
+
+    They cover random Hermitian matrices in Q(2, f), from families such as pure states and
+    rank-deficient matrices. Each family has `n` matrices of sizes 2×2 and 4×4, and n/20 of 8×8.
+    The solver is the tensor engine's, except for 8×8, which only version 1 solves.
+    """
+    for size in (2, 4, 8):
+        count, version = (n, 2) if size < 8 else (max(1, n // 20), 1)
+        for kind, x in spectra(rng, count, size, f).items():
+            name = f"{size}×{size} {kind}"
+            exact = _value(x, f)
+            values_only, with_vectors = (
+                jacobi.eigh(x, f, vectors=vectors, arithmetic=version) for vectors in (False, True)
+            )
+            alone, beside = (
+                _lsb(Q(2, f).value(jacobi.to_format(spectrum.values, f)[0]) - wanted, f)
+                for wanted in [np.linalg.eigvalsh(exact)]
+                for spectrum in (values_only, with_vectors)
+            )
+            residual, orthogonality = vector_errors(x, f, None, version)
+            for work, errors, limits in (
+                ("eigvalsh", alone, bounds.EIGENVALUE),
+                (
+                    "eigvalsh, unrounded",
+                    eigenvalue_errors(x, f, None, version),
+                    bounds.INNER_EIGENVALUE,
+                ),
+                ("eigh, eigenvalues", beside, bounds.EIGENVALUE),
+                ("eigh, residual", residual, bounds.RESIDUAL),
+                ("eigh, orthogonality", orthogonality, bounds.ORTHOGONALITY),
+            ):
+                error = float(np.abs(errors).max())
+                yield AccuracyRow(f"{work}, {name}", f, count, error, limits[size])
+            if size < 8 and kind in (
+                "density matrices",
+                "pure",
+                "maximally mixed",
+                "rank-deficient",
+            ):
+                s = Q(2, f).value(entropy.entropy(values_only.values, f))
+                nats = float(np.abs(s - reference.entropy(exact)).max())
+                yield AccuracyRow(
+                    f"entropy in mnat, {name}", f, n, nats * 1e3, bounds.entropy(f) * 1e3
+                )
+
+
+def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Measure the errors of CORDIC rotation and vectoring, for vectors of length up to 2."""
+    fmt = CordicFormat(f)
+    unit = 2.0 ** (f - fmt.fraction)  # in LSB of the format
+    length = rng.uniform(0, 2, n) * 2.0**fmt.fraction
+    direction = rng.uniform(-np.pi, np.pi, n)
+    x, y = (np.rint(length * wave(direction)).astype(np.int64) for wave in (np.cos, np.sin))
+    z = rng.integers(-(1 << fmt.angle), 1 << fmt.angle, n)
+    exact = (x + 1j * y) * np.exp(1j * np.pi * z * 2.0**-fmt.angle)
+    turned = cordic.rotate(x, y, z, fmt)
+    error = np.maximum(np.abs(turned[0] - exact.real), np.abs(turned[1] - exact.imag)).max() * unit
+    yield AccuracyRow("CORDIC rotation", f, n, float(error), bounds.CORDIC_ROTATION)
+    lengths, _ = cordic.vector(x, y, fmt)
+    error = np.abs(np.abs(lengths) - np.hypot(x, y)).max() * unit
+    yield AccuracyRow("CORDIC length", f, n, float(error), bounds.CORDIC_LENGTH)
+
+
+def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Measure the errors of the operations of arithmetic 3."""
+    q, sets = Q(2, f), max(1, n // SPECTRAL_SHARE)
+    yield AccuracyRow("Pauli step", f, n, measure_step(rng, n, q), bounds.PAULI_STEP)
+    yield AccuracyRow("COMPOSE", f, n, measure_compose(rng, n, q), bounds.COMPOSE)
+    values, rotation = measure_align(rng, sets, q)
+    yield AccuracyRow("ALIGN, eigenvalues", f, sets, values, bounds.ALIGN_VALUE)
+    yield AccuracyRow("ALIGN, rotation: radians·gap", f, sets, rotation, bounds.ALIGN_ROTATION)
+
+
+def loop_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Measure the errors of the commands PURIFY and WEIGH, which exist only in Q(2,16)."""
+    if f != FRACTION:
+        return
+    error, bound = measure_purify(rng, n, 0.5, 2), max(map(bounds.purify_frame, (0.5, 2)))
+    yield AccuracyRow("PURIFY, ½ to 2 times a frame's length", f, n, error, bound)
+    links = max(1, n // SPECTRAL_SHARE)
+    yield AccuracyRow(
+        "WEIGH, root of the residual", f, links, measure_weigh(rng, links), bounds.WEIGH
+    )
+
+
+def measure(cases: int, seed: int, f: int) -> list[AccuracyRow]:
+    """Measure every operation on `cases` random operands in Q(2, f); return a row for each."""
+    merged: dict[str, AccuracyRow] = {}
+    for start in range(0, cases, CHUNK):
+        n = min(CHUNK, cases - start)
+        # Each kind of work has separate random numbers.
+        streams = [np.random.default_rng((seed, start, k)) for k in range(7)]
+        for row in (
+            *round_rows(streams[4], n, f),
+            *evolve_rows(streams[0], n, f),
+            *other_rows(streams[1], n, f),
+            *cordic_rows(streams[2], n, f),
+            *geometry_rows(streams[5], n, f),
+            *loop_rows(streams[6], n, f),
+            *spectral_rows(streams[3], max(1, n // SPECTRAL_SHARE), f),
+        ):
+            old = merged.get(row.work, dataclasses.replace(row, cases=0, measured=0.0, bound=0.0))
+            merged[row.work] = dataclasses.replace(
+                row,
+                cases=old.cases + row.cases,
+                measured=max(old.measured, row.measured),
+                bound=max(old.bound, row.bound),
+            )
+    return list(merged.values())
+
+
+def _value(n: IntArray, f: int) -> ComplexArray:
+    return np.asarray((n[..., 0] + 1j * n[..., 1]) * 2.0**-f)
+
+
+def _lsb(x: FloatArray, f: int) -> FloatArray:
+    return np.asarray(x * 2.0**f)
+
+
+def _worst(x: ComplexArray, f: int) -> FloatArray:
+    """Return the largest absolute real or imaginary part in each matrix of `x`, in units of 2⁻ᶠ."""
+    return _lsb(np.maximum(np.abs(x.real), np.abs(x.imag)).max(axis=(-2, -1)), f)
+
+
+def report(cases: int, seed: int) -> list[dict[str, Any]]:
+    """Print the accuracy table for Q(2,16) and Q(2,14), and return its rows."""
+    print("| work, in LSB if not said | format | cases | measured | bound |")
+    print("|---|---|--:|--:|--:|")
+    rows = []
+    for f in (16, 14):
+        for row in measure(cases, seed, f):
+            rows.append(dataclasses.asdict(row))
+            print(
+                f"| {row.work} | Q(2,{f}) | {row.cases:,} | {row.measured:.2f} | {row.bound:.2f} |"
+            )
+    return rows

@@ -1,0 +1,37 @@
+"""Timing a call, and the commands that it sends to the core."""
+
+import contextlib
+import functools
+import time
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
+
+from tmesh.core.devices import open_device
+from tmesh_robots.poses.trails.kind import TrailKind
+
+T = TypeVar("T")
+
+
+def time_call(call: Callable[[], T]) -> tuple[float, T]:
+    """Return the seconds of a call, and its result."""
+    start = time.perf_counter()
+    result = call()
+    return time.perf_counter() - start, result
+
+
+@contextlib.contextmanager
+def time_commands() -> Iterator[tuple[Any, list[float]]]:
+    """Open a `model` that lists the seconds of its calls of `run_*`."""
+    calls = list[float]()
+
+    def run_timed(command: Callable[..., T], *operands: Any, **options: Any) -> T:
+        known = len(calls)
+        seconds, reply = time_call(functools.partial(command, *operands, **options))
+        calls[known:] = [seconds]  # replaces the commands that this one has called
+        return reply
+
+    with open_device("model", TrailKind.config) as device:
+        for name in dir(device):
+            if name.startswith("run_"):
+                setattr(device, name, functools.partial(run_timed, getattr(device, name)))
+        yield device, calls

@@ -1,0 +1,1 @@
+"""`tmesh measure area` and `boards`: the cells and the clock rates of designs in FPGAs."""

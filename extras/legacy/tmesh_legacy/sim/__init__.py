@@ -1,0 +1,1 @@
+"""Test inputs and benchmarks for the units of `tmesh_legacy.hw`."""

@@ -1,0 +1,1 @@
+"""The application: poses for robots, with their gateware, simulations and commands."""

@@ -1,0 +1,1 @@
+"""The gateware of the application: the units `relax` and `geometry`, and their ports."""

@@ -1,0 +1,114 @@
+"""Reads the rows of a table as entries. The cells that a row fills tell what it holds."""
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from tmesh.formats.evidence.layouts import Notation, TableLayout
+from tmesh.formats.evidence.rotations import read_rotation
+from tmesh.formats.evidence.sighting_columns import ANGLE_KEYS, settle_quantities
+from tmesh.formats.messages import SkipCounter
+from tmesh.formats.tables.ids import read_name
+from tmesh.formats.tables.numbers import check_decimal_marks, remove_digit_groups
+from tmesh.formats.tables.table import Column, Row
+from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.logs.entries import INVALID, Entry, Sort
+from tmesh_robots.poses.logs.sheets import NOTATIONS, Sheet
+from tmesh_robots.poses.logs.sightings import convert_polar, read_quantity
+from tmesh_robots.poses.logs.yaw_unit import infer_yaw_unit
+
+#: Lengths that are rounded to centimetres agree within this.
+_ROUNDING_METRES = 0.02
+
+
+def settle_units(sheet: Sheet, times: Sequence[float], angles: str | None) -> Sheet:
+    """Give each column its unit. The user's unit `angles` serves the titles that state none."""
+    table = remove_digit_groups(sheet.table, sheet.numbers)
+    check_decimal_marks(table, sheet.numbers)
+    sheet, point = replace(sheet, table=table), sheet.quantities["point"]
+    units = [column.unit for column in sheet.numbers if column.key in ANGLE_KEYS]
+    yaws = [column for column in sheet.numbers if column.key == "yaw"]
+    if point and yaws and not (angles or any(units)):
+        rows = [pair for pair in zip(times, table.rows, strict=True) if sheet.is_odometry(pair[1])]
+        angles = infer_yaw_unit(table, rows, sheet.robot, [*point[:2], yaws[0]])
+    settled = settle_quantities(
+        table, sheet.quantities, sheet.robot, None if all(units) else angles
+    )
+    sheet = replace(sheet, quantities=settled)
+    if sheet.is_beside and all(_is_distance(sheet, row) for row in sheet.list_ranged_points()):
+        return replace(sheet, is_beside=False)
+    return sheet
+
+
+def read_rows(sheet: Sheet, times: Sequence[float], skips: SkipCounter) -> Iterator[Entry]:
+    """Yield a table's entries. Without a column of robots, their robot is empty."""
+    table = sheet.table
+    for row, time in zip(table.rows, times, strict=True):
+        try:
+            for sort, peer, numbers in _read_row(sheet, row):
+                if math.isnan(time):
+                    fix = "write seconds from 0 on, or state the unit as in time_ns"
+                    raise table.blame_row(row, "the time is missing or out of range", fix)
+                robot = read_name(table, row, sheet.robot) if sheet.robot else ""
+                target = read_name(table, row, peer) if isinstance(peer, Column) else peer or ""
+                yield Entry(time, robot, sort, target, tuple(numbers), table.path, row.line)
+        except InvalidInput as error:
+            skips.add(INVALID, f"in {error}")
+
+
+def _is_distance(sheet: Sheet, row: Row) -> bool:
+    """Tell whether a row's range only repeats the length of its point, as logs of tags have it."""
+    try:
+        point = read_quantity(sheet.table, row, sheet.quantities["point"]) or []
+        distance = read_quantity(sheet.table, row, sheet.quantities["range"]) or []
+    except InvalidInput:  # the row is skipped later
+        return True
+    return math.isclose(math.hypot(*point), sum(distance), abs_tol=_ROUNDING_METRES)
+
+
+def _read_row(
+    sheet: Sheet, row: Row
+) -> Iterator[tuple[Sort, Column | str | None, Sequence[float]]]:
+    """Yield the sort, the target and the numbers of each measurement in a row."""
+    table = sheet.table
+    point, distance, ray, height, position = (
+        read_quantity(table, row, sheet.quantities[name]) for name in NOTATIONS
+    )
+    if point and sheet.is_odometry(row):
+        if turn := _read_turn(sheet, row):
+            yield "odometry", None, [*[*point, 0.0][:3], *turn]
+    elif point:
+        yield "sighting", sheet.target, [*point, 0.0][:3]
+        distance = ray = None  # they repeat the point
+    if distance and ray:
+        yield "sighting", sheet.target, convert_polar(table, row, *[*distance, *ray, 0.0][:3])
+    elif distance:
+        yield "range", sheet.target, distance
+    elif ray:
+        table.add_note("bearings without a range are skipped")
+    if height:
+        yield "height", None, height
+    if position:
+        yield "position", None, [*position, 0.0][:3]
+    for column, peer in sheet.ranges:
+        if distance := read_quantity(table, row, [column]):
+            yield "range", peer, distance
+
+
+def _read_turn(sheet: Sheet, row: Row) -> Sequence[float]:
+    """Read the odometry's heading, or else its quaternion. An invalid one gives nothing."""
+    table, columns = sheet.table, sheet.quantities["orientation"]
+    if not sheet.has(row, "orientation"):
+        columns = sheet.quantities["yaw"] or columns
+    keys = {column.key for column in columns}
+    if keys == {"yaw"} and (heading := read_quantity(table, row, columns)):
+        return heading
+    form = Notation.QUATERNION if len(columns) == 4 else Notation.ANGLES
+    rotation = read_rotation(table, row, TableLayout("trail", form, columns))
+    if rotation is None and any(row.cells[column.position] for column in columns):
+        table.add_note("odometry without a valid orientation is skipped")
+        return []
+    if rotation is None or keys == {"roll", "pitch"}:
+        fix = "add yaw or qw,qx,qy,qz; a sighting needs a target and no range beside x,y"
+        raise table.blame_row(row, "this odometry has no heading", fix)
+    return list(rotation.as_quat().tolist())

@@ -1,0 +1,59 @@
+"""Plugs maps into the interface of all kinds."""
+
+from collections.abc import Sequence
+
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.encoding import Reader
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.maps.atlas import Atlas, Map, encode_atlas, read_atlas
+from tmesh_robots.poses.maps.mapping import build_map
+from tmesh_robots.poses.maps.sightings import Sightings
+from tmesh_robots.poses.maps.view import View, encode_view, read_view, round_sightings
+
+
+class MapKind(Kind[Sightings, View, Atlas]):
+    """Fuses the points that robots see in their own frames into one map of poses and landmarks."""
+
+    name = "map"
+    code = 128  # users' own kinds count on from 6
+    evidence_type = Sightings
+    opcodes = (Opcode.EIGENVALUES_4,)
+    config = "ecpix5-map"
+
+    def encode_report(self, evidence: Sightings, author: int) -> bytes:
+        return encode_view(round_sightings(evidence))
+
+    def round_batch(self, evidence: Sequence[Sightings]) -> list[Report[View]]:
+        return [Report(round_sightings(entry)) for entry in evidence]
+
+    def read_report(self, reader: Reader) -> Report[View]:
+        return Report(read_view(reader))
+
+    def check_reading(self, reading: View, author: int, agents: int) -> None:
+        if author in reading.agents:
+            raise InvalidInput(f"agent {author} cannot see itself")
+        checks.integer("a seen agent", max(reading.agents, default=0), 0, agents - 1)
+
+    def collapse(self, testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
+        return build_map(testimony, core)
+
+    def is_backed(self, answer: Atlas, testimony: Testimony[View]) -> bool:
+        return answer.backed
+
+    def is_contested(self, answer: Atlas) -> bool:
+        return answer.contested
+
+    def is_ambiguous(self, answer: Atlas) -> bool:
+        return answer.ambiguous
+
+    def encode_answer(self, answer: Atlas) -> bytes:
+        return encode_atlas(answer)
+
+    def read_answer(self, reader: Reader) -> Atlas:
+        return read_atlas(reader)
+
+    def to_result(self, answer: Atlas) -> Map | None:
+        return answer.to_map()

@@ -1,0 +1,1 @@
+from tmesh_robots.relax.golden.relax import *

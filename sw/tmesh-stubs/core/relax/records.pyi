@@ -1,0 +1,1 @@
+from tmesh.core.isa.relax_records import *

@@ -1,0 +1,1 @@
+from tmesh_legacy.rounds import *

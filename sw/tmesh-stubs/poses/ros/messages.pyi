@@ -1,0 +1,1 @@
+from tmesh_robots.poses.ros.messages import *

@@ -1,0 +1,1 @@
+from tmesh_robots.simulation.flights import *

@@ -1,0 +1,1 @@
+from tmesh_robots.simulation.scores import *

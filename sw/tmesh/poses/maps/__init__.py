@@ -1,4 +1,0 @@
-"""The kind *map*: poses and landmarks in one frame, from the points that each robot sees.
-
-Start at `tmesh.poses.maps.mapping`, which lists the steps. docs/poses/maps.md specifies them.
-"""
