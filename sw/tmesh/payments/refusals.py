@@ -7,7 +7,10 @@ from tmesh.support.errors import TMeshError
 
 
 class Cause(enum.StrEnum):
-    """Why a transfer has not committed. The value is the name in JSON and in messages."""
+    """Why a transfer has not committed. The value is the name in JSON and in messages.
+
+    The order matters: `is_invalid` holds for the causes before `RIVAL`.
+    """
 
     # The entry is invalid. All members find the same cause.
     MALFORMED = "malformed"
