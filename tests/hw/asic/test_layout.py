@@ -189,7 +189,7 @@ def test_a_planted_fault_fails_the_command(
 
 def test_the_router_keeps_room_in_the_antenna_limit_for_the_metal_of_a_pin(folder):
     limits = re.findall(r"ANTENNACUMAREARATIO (\d+)", (folder / "layers.lef").read_text())
-    assert limits[:5] == ["196"] * 5
+    assert limits == ["30", *["196"] * 7]  # the poly layer, and the seven metals
 
 
 def test_no_energy_is_reported_from_guessed_activity(folder, monkeypatch, capsys):
