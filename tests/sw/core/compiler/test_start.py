@@ -117,7 +117,7 @@ def test_the_cache_serves_a_kernel_unless_its_file_is_damaged(restart, tmp_path)
 
 def test_the_cache_notices_a_change_of_a_formula(restart, tmp_path, monkeypatch):
     tuned = shutil.copytree(Path(emitting.__file__).parent, tmp_path / "core" / "tuned")
-    monkeypatch.setattr(emitting, "__file__", tuned / "emitting.py")
+    monkeypatch.setattr(emitting, "locate_sources", lambda *names: [tuned])
     monkeypatch.setattr(emitting, "_SOURCES", emitting._hash_sources())
     assert [restart(), restart()] == [True, False]
     (tuned / "formulas.py").write_text("SLACK = 1")
