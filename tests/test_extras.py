@@ -1,4 +1,4 @@
-"""An edit in an extra renews each cache that depends on it."""
+"""An edit in an extra, or in the trunk beside it, renews each cache that depends on it."""
 
 import os
 import shutil
@@ -34,6 +34,8 @@ print(sources_digest())
         ("gateware", "tmesh_robots/hw/relax/unit.py"),
         ("gateware", "tmesh_robots/relax/golden/relax.py"),
         ("gateware", "tmesh_legacy/hw/__init__.py"),
+        ("emitted kernels", "tmesh/core/compiler/loading.py"),
+        ("emitted kernels", "tmesh/support/machine_code.py"),
         ("emitted kernels", "tmesh_robots/relax/tuned/rows.py"),
         ("campaigns", "tmesh_robots/poses/trails/pipeline.py"),
         ("campaigns", "tmesh_legacy/rounds/voter.py"),
