@@ -14,7 +14,7 @@ import pytest
 
 import tmesh
 from tmesh.fusion import Reason
-from tmesh_robots.poses.trails.recipe import RECIPE
+from tmesh.poses.trails.recipe import RECIPE
 
 PATH = Path(__file__).parent / "pickles" / "trails.pickle.gz"
 OLDER_PATH = PATH.with_name("trails_0.4.0.pickle.gz")
@@ -49,7 +49,7 @@ def record(times, trails=None):
 
 
 def write_pickle():
-    from tmesh_robots.poses.trails.checkpoint import decode_checkpoint
+    from tmesh.poses.trails.checkpoint import decode_checkpoint
 
     trails = record(PICKLED)
     fused = tmesh.fuse([*trails, None], 1, trace=True)
