@@ -73,10 +73,12 @@ def test_the_foundrys_checks_find_only_the_planted_faults(routed, tmp_path, caps
     for left in 2.0, 3.1:
         square = klayout.db.DBox(left, 2, left + 1, 3)
         layout.top_cell().shapes(layout.layer(10, 0)).insert(square)
-    # The first via of Via2 goes, which opens a net.
-    next(
-        each for each in layout.top_cell().each_inst() if each.cell.name.startswith("VIA_Via2")
-    ).delete()
+    # The first via of Via2 loses its cut, which opens a net. It keeps its pads, since the rest of
+    # its wire could be too small for the rule of least area.
+    instances = layout.top_cell().each_inst()
+    via = next(each for each in instances if each.cell.name.startswith("VIA_Via2"))
+    via.cell = via.cell.dup()
+    via.cell.clear(layout.layer(29, 0))
     layout.write(str(folder / "layout.gds"))
 
     assert main([*COMMAND, "--rule-check", f"--folder={folder}"]) == 1
