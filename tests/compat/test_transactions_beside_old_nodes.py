@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 import tmesh
-from tests.compat.beside.compare import ROOT, has_release, unpack_release
+from tests.compat.beside.compare import HOST_FOLDERS, ROOT, has_release, unpack_release
 from tests.ports import find_free_ports
 from tests.sw.node.swarms import decide_all
 from tests.test_released import run_nodes
@@ -71,7 +71,8 @@ def test_more_transactions_than_a_request_holds_block_no_catch_up(is_old, tmp_pa
 async def run_release(folder, release=RELEASE):
     """Run a release's node, or for None this tree's. Yield a client once it answers."""
     tree = ROOT if release is None else unpack_release(release)
-    environment = os.environ | {"PYTHONPATH": str(tree / "sw")}
+    paths = os.pathsep.join(str(tree / top) for top in HOST_FOLDERS)
+    environment = os.environ | {"PYTHONPATH": paths}
     command = [sys.executable, "-m", "tmesh", "node", "start", folder]
     with subprocess.Popen(command, env=environment) as process:
         try:
