@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -10,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import tmesh
-from tests.compat.beside.compare import has_release, unpack_release
+from tests.compat.beside.compare import build_environment, has_release, unpack_release
 from tests.compat.test_transactions_beside_old_nodes import run_release
 from tests.ports import find_free_ports
 from tests.sw.node.ledger.books import make_swarm
@@ -28,7 +27,7 @@ def test_an_old_node_refuses_a_later_ledger_in_one_line(tmp_path, release, ledge
     (folder,) = make_swarm(tmp_path, 1, ledger)
     done = subprocess.run(
         [sys.executable, "-m", "tmesh", "node", "start", folder],
-        env=os.environ | {"PYTHONPATH": str(unpack_release(release) / "sw")},
+        env=build_environment(unpack_release(release)),
         capture_output=True,
         text=True,
         timeout=PATIENCE,

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -11,7 +10,7 @@ from unittest import mock
 import pytest
 
 import tmesh
-from tests.compat.beside.compare import HOST_FOLDERS, ROOT, has_release, unpack_release
+from tests.compat.beside.compare import ROOT, build_environment, has_release, unpack_release
 from tests.ports import find_free_ports
 from tests.sw.node.swarms import decide_all
 from tests.test_released import run_nodes
@@ -71,10 +70,8 @@ def test_more_transactions_than_a_request_holds_block_no_catch_up(is_old, tmp_pa
 async def run_release(folder, release=RELEASE):
     """Run a release's node, or for None this tree's. Yield a client once it answers."""
     tree = ROOT if release is None else unpack_release(release)
-    paths = os.pathsep.join(str(tree / top) for top in HOST_FOLDERS)
-    environment = os.environ | {"PYTHONPATH": paths}
     command = [sys.executable, "-m", "tmesh", "node", "start", folder]
-    with subprocess.Popen(command, env=environment) as process:
+    with subprocess.Popen(command, env=build_environment(tree)) as process:
         try:
             await await_condition(lambda: (folder / "control.sock").exists() or process.poll())
             yield tmesh.Client(folder)

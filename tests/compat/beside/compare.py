@@ -48,11 +48,16 @@ def has_release(commit):
     return subprocess.run(command, cwd=ROOT, capture_output=True).returncode == 0
 
 
+def build_environment(tree):
+    """Return an environment in which Python imports the packages of `tree`."""
+    paths = os.pathsep.join(str(tree / folder) for folder in HOST_FOLDERS)
+    return os.environ | {"PYTHONPATH": paths}
+
+
 def run_programs(tree, subject, seeds):
     """Yield the output for each seed, from the packages of a release or a checkout in `tree`."""
     command = [sys.executable, "-m", f"tests.compat.beside.{PROGRAMS[subject]}", *map(str, seeds)]
-    paths = os.pathsep.join(str(tree / folder) for folder in HOST_FOLDERS)
-    environment = os.environ | {"PYTHONPATH": paths, "OPENBLAS_NUM_THREADS": "1"}
+    environment = build_environment(tree) | {"OPENBLAS_NUM_THREADS": "1"}
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, env=environment) as process:
         yield from map(json.loads, process.stdout)
     if process.returncode:
