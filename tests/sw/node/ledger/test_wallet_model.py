@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sw.node.ledger.wallet_model import LAYOUTS, run_seed
+from tests.sw.node.ledger.wallet_model import LAYOUTS, RARE_ENDS, run_seed
 from tests.sw.node.ledger.wallet_oracle import (
     MISSES_NOTHING,
     PAYS_ONCE,
@@ -29,7 +29,7 @@ def test_wallets_keep_their_rules_through_kills_splits_and_changes(tmp_path, see
     run = run_seed(tmp_path, seed)
     assert run.oracle.breaches == []
     assert len(run.oracle.payments) > 20
-    assert all(run.events[end] for end in ("MayStillCommit", "id-reused", "no-funds"))
+    assert all(run.events[end] for end in RARE_ENDS)
 
 
 @pytest.mark.long

@@ -48,6 +48,9 @@ LAYOUTS = [
 #: Simulated seconds: of trouble, of the longest wait in a calm swarm, and of spreading the news.
 TROUBLE, PATIENCE, SPREAD = 7, 60, 4
 
+#: The ends of calls, beside a receipt, that each run must meet.
+RARE_ENDS = ("MayStillCommit", "id-reused", "no-funds")
+
 #: A key outside the swarm, which gets all coins in the end.
 STRANGER = Signer(0, bytes(range(32))).public
 
@@ -89,7 +92,7 @@ class WalletRun:
         async with asyncio.TaskGroup() as callers:
             callers.create_task(self._change_members())
             callers.create_task(self._make_trouble(end))
-            while now() < end:
+            while self._is_troubled(end):
                 self._start_invoices(callers)
                 await asyncio.sleep(self.rng.expovariate(3))
         await asyncio.sleep(SPREAD)
@@ -294,9 +297,14 @@ class WalletRun:
 
     # Trouble
 
+    def _is_troubled(self, end):
+        """The trouble outlasts its `end` while the drawn calls have missed one of `RARE_ENDS`."""
+        is_complete = all(self.events[outcome] for outcome in RARE_ENDS)
+        return now() < (end if is_complete else end + 2 * TROUBLE)
+
     async def _make_trouble(self, end):
         swarm = self.swarm
-        while now() < end:
+        while self._is_troubled(end):
             await asyncio.sleep(self.rng.expovariate(2))
             victims = self.rng.sample(swarm.members, self.rng.choice([1, 1, 1, 2, 4]))
             event = self.rng.choice(["kill", "kill at a write", "split", "heal"])
