@@ -25,6 +25,9 @@ DECKS = {
 #: The transistors of the cells, for the LVS.
 SCHEMATICS = "sg13g2_stdcell.cdl"
 
+#: The cells that have no transistor: the vias, and the fillers without a capacitor.
+_PASSIVE_CELLS = "{VIA_*,sg13g2_fill_*}"
+
 #: The files that the decks read, in the folder ``klayout`` of the process.
 _DECK_FILES = "tech/*/*.drc", "tech/*/*.lvs", "tech/*/rule_decks/**/*", "python/*/sg13g2_tech*.json"
 
@@ -114,8 +117,11 @@ def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> Non
         database = Path(private, name_database(check))
         schematic = Path(private, "schematic.cdl")
         schematic.write_bytes(netlist)
+        gds = (folder / "layout.gds").resolve()
+        if check == "lvs":
+            gds = flatten_passive_cells(gds, Path(private, gds.name))
         variables = {
-            "input": (folder / "layout.gds").resolve(),
+            "input": gds,
             "topcell": TOP,
             "run_mode": "deep",
             "threads": 1,
@@ -131,6 +137,34 @@ def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> Non
         if done.returncode or lacks_verdict or not database.exists():
             raise ToolError(f"IHP's check {check} did not finish; see {log}")
         shutil.copyfile(database, folder / database.name)
+
+
+def flatten_passive_cells(source: Path, target: Path) -> Path:
+    """Write and return `target`: the same geometry, with the vias and fillers in the top cell.
+
+    The LVS drops each instance without a transistor from its nets, and searches a net's whole list
+    of pins for it. On the supplies, that time grows with the square of the die's area.
+    """
+    import klayout.db
+
+    layout = klayout.db.Layout()
+    layout.read(str(source))
+    top = layout.cell(TOP)
+    for cell in layout.cells(_PASSIVE_CELLS):
+        parents = list(cell.each_parent_inst())
+        if any(parent.parent_cell_index() != top.cell_index() for parent in parents):
+            continue
+        instances = (parent.child_inst().cell_inst for parent in parents)
+        places = [place for instance in instances for place in instance.each_cplx_trans()]
+        for layer in layout.layer_indexes():
+            shapes = cell.shapes(layer)
+            shapes.clear(klayout.db.Shapes.STexts)  # in the top cell, a label would name a port
+            if not shapes.is_empty():
+                for place in places:
+                    top.shapes(layer).insert(shapes, place)
+        cell.delete()
+    layout.write(str(target))
+    return target
 
 
 def read_findings(folder: Path, klayout: Version) -> RuleFindings:
