@@ -13,8 +13,7 @@ def test_a_block_selects_its_layouts_in_each_process():
         select_jobs(["cordic"])
 
 
-def test_the_manuals_blocks_have_the_margins_and_all_but_the_step_the_rule_check():
+def test_the_signed_off_blocks_have_the_margins_and_the_rule_check():
     jobs = select_jobs([], margins=True)
-    assert [job.margins for job in jobs] == [True] * 3
-    assert [job.block for job in jobs if not job.rule_check] == ["tensor-step interval=16"]
+    assert [(job.margins, job.rule_check) for job in jobs] == [(True, True)] * 3
     assert not {job.name_folder() for job in jobs} & {job.name_folder() for job in JOBS}

@@ -43,7 +43,7 @@ def asic(
         bool,
         typer.Option(
             "--margins",
-            help="With --routed, lay out the blocks of docs/asic.md, which have IHP's margins.",
+            help="With --routed, lay out the signed-off blocks: with IHP's margins and rule check.",
         ),
     ] = False,
 ) -> None:

@@ -25,11 +25,11 @@ JOBS = (
     LayoutJob("tensor-step lanes=2", "asap7", "global", mhz=1500),
 )
 
-#: The layouts of docs/asic.md. The step's rule check takes hours, and is left out.
-JOBS_WITH_MARGINS = (
+#: The layouts of docs/asic.md, which IHP's checks judge.
+SIGNED_OFF_JOBS = (
     LayoutJob("complex-multiplier width=18", mhz=300, margins=True, rule_check=True),
     LayoutJob("tensor-partial-trace", mhz=280, margins=True, rule_check=True),
-    LayoutJob("tensor-step interval=16", mhz=250, margins=True),
+    LayoutJob("tensor-step interval=16", mhz=250, margins=True, rule_check=True),
 )
 
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.
@@ -42,7 +42,7 @@ _CORE_WATTS = 3
 
 def select_jobs(blocks: Sequence[str], margins: bool = False) -> list[LayoutJob]:
     """Return the jobs, with or without `margins`, of the `blocks`. No blocks select all jobs."""
-    jobs = JOBS_WITH_MARGINS if margins else JOBS
+    jobs = SIGNED_OFF_JOBS if margins else JOBS
     known = list(dict.fromkeys(job.block for job in jobs))
     for block in blocks:
         if block not in known:
@@ -68,7 +68,7 @@ def report_layouts(blocks: Sequence[str] = (), margins: bool = False) -> dict[st
         reports.append(report)
     c_ns = time_step_in_c()
     if margins:
-        _print_with_margins(reports)
+        _print_signed_off(reports)
     else:
         _print_layouts(reports)
     _print_steps(reports, c_ns)
@@ -104,7 +104,7 @@ def _print_layouts(reports: list[LayoutReport]) -> None:
         print(f"| {' | '.join(cells)} |")
 
 
-def _print_with_margins(reports: list[LayoutReport]) -> None:
+def _print_signed_off(reports: list[LayoutReport]) -> None:
     areas = "cells, mm² | die, mm²"
     print(f"| block | MHz, aim | MHz, typical | MHz, slow | {areas} | pJ an operation |")
     print("|---|--:|--:|--:|--:|--:|--:|")
