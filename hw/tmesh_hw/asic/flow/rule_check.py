@@ -148,11 +148,17 @@ def flatten_passive_cells(source: Path, target: Path) -> Path:
     import klayout.db
 
     layout = klayout.db.Layout()
-    layout.read(str(source))
+    try:
+        layout.read(str(source))
+    except RuntimeError:
+        raise ToolError(f"{source} is damaged: delete it, and run the command again") from None
     top = layout.cell(TOP)
+    if top is None:
+        raise ToolError(f"{source} has no cell {TOP}: rename that cell only in a copy")
     for cell in layout.cells(_PASSIVE_CELLS):
         parents = list(cell.each_parent_inst())
-        if any(parent.parent_cell_index() != top.cell_index() for parent in parents):
+        is_nested = any(parent.parent_cell_index() != top.cell_index() for parent in parents)
+        if is_nested or not cell.is_leaf():
             continue
         instances = (parent.child_inst().cell_inst for parent in parents)
         places = [place for instance in instances for place in instance.each_cplx_trans()]
