@@ -298,7 +298,7 @@ class WalletRun:
     # Trouble
 
     def _is_troubled(self, end):
-        """The trouble outlasts its `end` while the drawn calls have missed one of `RARE_ENDS`."""
+        """The trouble lasts until `end`, or up to thrice as long to meet all `RARE_ENDS`."""
         is_complete = all(self.events[outcome] for outcome in RARE_ENDS)
         return now() < (end if is_complete else end + 2 * TROUBLE)
 
