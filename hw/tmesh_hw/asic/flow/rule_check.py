@@ -160,6 +160,7 @@ def flatten_passive_cells(source: Path, target: Path) -> Path:
         is_nested = any(parent.parent_cell_index() != top.cell_index() for parent in parents)
         if is_nested or not cell.is_leaf():
             continue
+        # Calling KLayout's `Instance.flatten` for each instance would take many minutes.
         instances = (parent.child_inst().cell_inst for parent in parents)
         places = [place for instance in instances for place in instance.each_cplx_trans()]
         for layer in layout.layer_indexes():
