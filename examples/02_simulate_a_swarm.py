@@ -1,1 +1,0 @@
-robots/simulate_poses_with_liars.py

@@ -1,1 +1,0 @@
-robots/bring_your_own_evidence.py

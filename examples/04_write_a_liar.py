@@ -1,1 +1,0 @@
-robots/write_a_liar.py

@@ -1,1 +1,0 @@
-robots/certify_a_map_on_nodes.py

@@ -1,1 +1,0 @@
-protocol/check_a_certificate.py

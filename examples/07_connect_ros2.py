@@ -1,1 +1,0 @@
-robots/connect_ros2.py

@@ -1,1 +1,0 @@
-robots/fly_by_ranges.py

@@ -1,1 +1,0 @@
-robots/map_real_scans.py

@@ -1,1 +1,0 @@
-robots/replay_real_tracks.py

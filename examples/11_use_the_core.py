@@ -1,1 +1,0 @@
-core/compute_with_density_matrices.py

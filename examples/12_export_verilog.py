@@ -1,1 +1,0 @@
-core/export_the_eigensolver.py

@@ -1,1 +1,0 @@
-older/choose_by_rounds.py

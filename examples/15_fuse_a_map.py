@@ -1,1 +1,0 @@
-robots/fuse_a_map.py

@@ -1,1 +1,0 @@
-robots/simulate_a_map.py

@@ -1,1 +1,0 @@
-robots/track_a_formation.py

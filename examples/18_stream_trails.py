@@ -1,1 +1,0 @@
-robots/stream_trails.py

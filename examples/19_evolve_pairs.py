@@ -1,1 +1,0 @@
-core/spread_heat_along_a_chain.py

@@ -1,1 +1,0 @@
-protocol/find_frames.py

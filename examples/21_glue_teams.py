@@ -1,1 +1,0 @@
-protocol/glue_teams.py

@@ -1,1 +1,0 @@
-core/find_directions.py

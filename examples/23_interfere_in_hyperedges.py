@@ -1,1 +1,0 @@
-core/interfere_in_hyperedges.py

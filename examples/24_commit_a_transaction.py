@@ -1,1 +1,0 @@
-protocol/commit_a_transaction.py

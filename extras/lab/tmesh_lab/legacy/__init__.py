@@ -1,1 +1,0 @@
-"""Measurements of earlier releases, whose tables no page shows. Their commands still work."""

@@ -1,1 +1,0 @@
-"""Mechanisms of the first release that today's code has replaced; see docs/older/upgrading.md."""

@@ -1,1 +1,0 @@
-"""The summary, picture and page of a run of *rounds*."""

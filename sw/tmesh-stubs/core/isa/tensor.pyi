@@ -1,1 +1,0 @@
-from tmesh.core.tensor.commands import *

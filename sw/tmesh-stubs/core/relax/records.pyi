@@ -1,1 +1,0 @@
-from tmesh.core.isa.relax_records import *

@@ -1,1 +1,0 @@
-from tmesh_legacy.resident.store import *

@@ -1,1 +1,0 @@
-from tmesh_legacy.rounds.adversaries import *

@@ -1,1 +1,0 @@
-from tmesh_robots.poses.ros.dds import *
