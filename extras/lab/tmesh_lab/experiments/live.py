@@ -15,9 +15,8 @@ import numpy as np
 
 from tmesh.fusion import Attitude, Direction, Evidence, Frames, Point
 from tmesh.node.client import Client
-from tmesh.node.testnet import BEAT, Process, folders, running
+from tmesh.node.testnet import Process, folders, running
 from tmesh.simulation.swarm.sensors import draw_noise, measure_links
-from tmesh_legacy.rounds.rules import RULES
 
 #: Nodes of a swarm, if its case says nothing else.
 NODES = 7
@@ -27,10 +26,6 @@ DELAY = 0.005
 
 #: Probabilities of "yes", node by node: most of the swarm prefers it.
 EVIDENCE = (0.8, 0.7, 0.4, 0.9, 0.3, 0.6, 0.75)
-
-
-#: The rules of a case that runs *rounds*.
-ROUNDS_RULES = RULES.model_copy(update={"beat": BEAT})
 
 #: Ports of the first node of each swarm; a system may keep one for a moment.
 PORTS = range(20_000, 30_000, 200)
@@ -53,7 +48,6 @@ class LiveCase:
     - far: if set, it replaces `delay` for the last node, to imitate a distant robot.
     - pauses: if set, the last node's process is suspended periodically, to imitate a slow robot.
     - kind: the kind of evidence, such as "choice".
-    - rounds: whether the swarm runs the protocol *rounds* instead of *sections*.
     """
 
     nodes: int = NODES
@@ -63,7 +57,6 @@ class LiveCase:
     far: float | None = None
     pauses: Pauses | None = None
     kind: str = "choice"
-    rounds: bool = False
 
     @property
     def honest(self) -> int:
@@ -91,8 +84,8 @@ class LiveCase:
 
     def __str__(self) -> str:
         parts = [f"{100 * self.loss:.0f} % lost"]
-        if self.rounds or self.kind != "choice":
-            parts.append("rounds" if self.rounds else self.kind)
+        if self.kind != "choice":
+            parts.append(self.kind)
         if self.nodes != NODES:
             parts.append(f"{self.nodes} nodes")
         if self.byzantine:
@@ -112,7 +105,7 @@ def run_case(case: LiveCase, port: int) -> Iterator[tuple[list[Path], list[Proce
     the caller can suspend or kill some.
     """
     with tempfile.TemporaryDirectory() as place:
-        swarm = folders(Path(place), case.nodes, port, rules=ROUNDS_RULES if case.rounds else None)
+        swarm = folders(Path(place), case.nodes, port)
         for number, folder in enumerate(swarm):
             delay = case.far if case.far is not None and number == case.nodes - 1 else case.delay
             channel = f'{{delay = "fixed", minimum = {delay}, spread = 0.0, loss = {case.loss}}}'
