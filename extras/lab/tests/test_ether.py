@@ -12,7 +12,7 @@ import pytest
 
 from tests.waiting import PATIENCE, wait_until
 from tmesh.simulation.network import GilbertElliott
-from tmesh_lab.legacy.experiments.ether import Ether, missing
+from tmesh_lab.experiments.ether import Ether, missing
 
 pytestmark = pytest.mark.skipif(bool(missing()), reason=missing())
 
