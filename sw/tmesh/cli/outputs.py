@@ -4,7 +4,6 @@ import os
 from collections.abc import Container, Iterable, Mapping
 from pathlib import Path
 
-from tmesh.support.deprecation import converted_files
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import check_writable
 
@@ -30,7 +29,6 @@ def check_files(
     Reserved files in any node's folder, such as its secret key, also raise `InvalidInput`.
     `node_files` lists the reserved file names that this command may write, such as "swarm.json".
     """
-    inputs = [*inputs, *converted_files]
     roles = {_identify_file(path): f"the input {path}" for path in inputs if path is not None}
     wanted = {option: path for option, path in outputs.items() if path is not None}
     for option, path in wanted.items():

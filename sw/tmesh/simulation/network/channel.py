@@ -10,7 +10,6 @@ from tmesh.node.network.channel import ChannelModel
 from tmesh.node.network.channel import Medium as Medium
 from tmesh.simulation.network.radio_profiles import RADIOS, RadioProfile
 from tmesh.support import plugins
-from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
 
 #: A time. Its limit keeps sums of many times far from the largest float.
@@ -37,14 +36,6 @@ class Channel(ChannelModel):
 
     models: ClassVar[dict[str, type["Channel"]]] = {}
     name: ClassVar[str] = ""
-
-    def __new__(cls, /, *arguments: Any, **fields: Any) -> Any:
-        """Make a `GilbertElliott` for the deprecated call `Channel(...)`."""
-        if cls is Channel:
-            if arguments or fields:  # a pickle passes neither
-                warn_deprecated("Channel(...)", "use tmesh.simulation.network.GilbertElliott")
-            return super().__new__(GilbertElliott)
-        return super().__new__(cls)
 
     @model_validator(mode="before")
     @classmethod

@@ -10,7 +10,6 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.simulation.network.channel import Seconds
 from tmesh.simulation.network.trace import Trace
 from tmesh.support import checks
-from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
@@ -60,7 +59,7 @@ class Mesh:
     the unit square for a geometric mesh, and is None otherwise.
 
     Raises `InvalidInput` if the links in `ever` do not connect all agents, or if an edge joins an
-    agent to itself. The deprecated argument `k` is the fewest neighbours in `edges`.
+    agent to itself.
     """
 
     def __init__(
@@ -69,7 +68,6 @@ class Mesh:
         agents: int,
         rng: np.random.Generator,
         edges: IntArray | FloatArray | None = None,
-        k: int | None = None,
     ) -> None:
         agents = checks.integer("agents", agents, least=1)
         self.topology, self.agents = topology, agents
@@ -95,13 +93,6 @@ class Mesh:
         if edges is not None and np.shape(edges)[1] == 3:
             self._trace = Trace(np.asarray(edges, dtype=np.float64), agents)
             self.neighbours = self._trace.list_neighbours()
-        if k is not None:
-            warn_deprecated(
-                "the argument `k` of Mesh", "agents draw among the neighbours they have"
-            )
-            for agent, near in enumerate(self.neighbours if edges is not None else ()):
-                if len(near) < k:
-                    raise InvalidInput(f"k: {k} neighbours, but agent {agent} has {len(near)}")
 
     @property
     def can_change(self) -> bool:
