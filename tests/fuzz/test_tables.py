@@ -19,7 +19,6 @@ from hypothesis import strategies as st
 
 from tmesh.formats import EdgeOptions, ReadOptions, read_edges, read_questions
 from tmesh.formats.evidence.beliefs import parse_beliefs
-from tmesh.formats.surveys.k7 import read_delivery
 from tmesh.formats.text import read_text
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.support.errors import InvalidInput
@@ -163,7 +162,8 @@ def test_a_damaged_radio_trace_gives_shares_or_a_refusal(tmp_path: Path) -> None
     def check_file(data: bytes) -> None:
         path.write_bytes(data)
         with contextlib.suppress(InvalidInput):
-            assert all(0 <= share <= 1 for share in read_delivery(path, 26).values())
+            delivery = read_edges(path, EdgeOptions(where=(("channel", "26"),))).delivery or {}
+            assert all(0 <= share <= 1 for share in delivery.values())
 
     check_file()
 

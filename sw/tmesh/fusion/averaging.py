@@ -1,4 +1,4 @@
-"""The gossip and the collapse of arithmetic 3, which maps and frames share.
+"""The gossip and the collapse that refine the rotations of a map.
 
 Each agent holds the common frame's three axes as Bloch vectors, and neighbours average them. That
 spreads the error of each cycle evenly over its links. Rotations are batches (4, n) in float64, from

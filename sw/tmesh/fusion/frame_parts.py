@@ -102,7 +102,7 @@ class ComponentSolver(NamedTuple):
         labels = links.adjacency.span_forest(undisputed).roots
         needs_fit = self.is_weighted
         if not (needs_fit or stages.is_looped) and is_one_hyperedge(links, trusted):
-            # The sweeps of arithmetic 4 converge slowly across links without triangles.
+            # Sweeps outside the closed loop converge slowly across links without triangles.
             needs_fit = not stages.triangles.closed[kept & ~links.mark_cut(labels)].all()
             weights = compute_cauchy_weights(links, winner.residuals, kept)
         if needs_fit:

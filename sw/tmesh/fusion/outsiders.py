@@ -21,7 +21,7 @@ _Result = tuple[Alignment, Diagnostics]
 
 
 class TeamReports(dict[int, bytes]):
-    """Reports by author, with their team. Hosts of all releases pass them on to `collapse`."""
+    """Reports by author, with their team. A host passes them on to `collapse`."""
 
     #: The bitmask of the team's agents.
     members = 0

@@ -11,7 +11,6 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.config import ARITHMETICS
 from tmesh.formats.evidence.layouts import TableLayout
 from tmesh.formats.evidence.link_columns import advise_further_ids, find_weight_column, read_weights
 from tmesh.formats.evidence.rotations import read_rotation
@@ -119,7 +118,7 @@ def read_odometry(table: Table, layout: TableLayout, weighted: bool) -> list[Odo
 def check_links(path: Path, links: Collection[tuple[str, str]]) -> None:
     """Refuse too many `links` by their ends alone, since reading their rotations takes long."""
     try:
-        check_size(len(links), len({end for link in links for end in link}), ARITHMETICS[-1])
+        check_size(len(links), len({end for link in links for end in link}))
     except InvalidInput as error:
         raise blame_file(path, str(error)) from None
 

@@ -17,7 +17,7 @@ takes the steps with a star.
 4. Certificate: `tmesh.consensus` votes on the result.
 
 For `tmesh.find_frames`, `review.paths` instead proves parts of the result against f faults.
-This is arithmetic 4 and 5. Up to 64 agents, the latter takes `cycles.weighing` and
-`gossip.closed_loop`. `tmesh.find_frames` has an example. Frames are batches (4, n) of
-`tmesh.fusion.sheaf.motions`, from each agent's frame into the common one.
+A small mesh without trusted or parallel links runs in a closed loop on the core, by
+`cycles.weighing` and `gossip.closed_loop`. `tmesh.find_frames` has an example. Frames are batches
+(4, n) of `tmesh.fusion.sheaf.motions`, from each agent's frame into the common one.
 """

@@ -79,7 +79,6 @@ class StageRecorder:
         entropies = collapse.entropies[collapse.firm] / one
         return Stages(
             links=Cocycle(mesh.agents, links.ends.T, _to_integers(links.rotations)),
-            gossiped=moments[0].weights > 0,
             kept=winner.kept,
             snapshots=snapshots,
             frames=_to_integers(np.array(motions.invert(winner.frames))),

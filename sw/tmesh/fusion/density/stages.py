@@ -33,7 +33,7 @@ class GossipSnapshot:
     sweep: int
     qubits: IntArray  #: (n, 3, 2, 2, 2), as the device returned them
     entropies: IntArray  #: (n,): those that a collapse would find now, over the kept links
-    weights: FloatArray | None = None  #: (m,): in arithmetic 4, of each link in the last sweep
+    weights: FloatArray  #: (m,): of each link in the last sweep
 
 
 class HyperedgeLevel(NamedTuple):
@@ -56,11 +56,10 @@ class Cycle(NamedTuple):
 class Stages:
     """The data that a traced fusion of frames passed from stage to stage, for n agents.
 
-    The s snapshots are those of `Fused.trace`. In arithmetic 1 and 2, there may be none.
+    The s snapshots are those of `Fused.trace`.
     """
 
     links: Cocycle  #: the m links whose ends agree, before the sheaf check
-    gossiped: BoolArray  #: (m,): the links that took part in the first sweep
     kept: BoolArray  #: (m,): the links that `frames` keep
     snapshots: Sequence[GossipSnapshot]
     frames: IntArray  #: (n, 4): the agents' quaternions before the collapse
@@ -68,14 +67,14 @@ class Stages:
     entropy_limit: float  #: ε, in nats
     tolerance_degrees: float
     f: int
-    triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4 or 5
-    misses: FloatArray | None = None  #: (m,): the residuals of the gossip's frames, in degrees
-    fitted: BoolArray | None = None  #: (m,): the links that the gossip's frames keep
-    rivals: int = 0  #: the hypotheses of the search; none if the gossip raised no doubt
-    by_gossip: bool = True  #: whether `frames` are the gossip's, and not the search's
-    levels: tuple[HyperedgeLevel, ...] = ()  #: of a mesh with over 64 agents, the lowest first
-    mended: int = 0  #: in such a mesh, the links that the local search won back
-    is_looped: bool = False  #: whether the closed loop of arithmetic 5 has run
+    triangles: Triangles  #: the sheaf check
+    misses: FloatArray  #: (m,): the residuals of the gossip's frames, in degrees
+    fitted: BoolArray  #: (m,): the links that the gossip's frames keep
+    rivals: int  #: the hypotheses of the search; none if the gossip raised no doubt
+    by_gossip: bool  #: whether `frames` are the gossip's, and not the search's
+    levels: tuple[HyperedgeLevel, ...]  #: of a mesh with over 64 agents, the lowest first
+    mended: int  #: in such a mesh, the links that the local search won back
+    is_looped: bool = False  #: whether the closed loop has run
 
     @property
     def trace(self) -> tuple[tuple[int, float], ...]:
@@ -93,7 +92,7 @@ class Stages:
         return np.reshape(entropies, (-1, len(self.frames))) / 2**self.f
 
     def read_weights(self) -> FloatArray:
-        """Return each link's weight in each snapshot, (s, m). It needs arithmetic 4."""
+        """Return each link's weight in each snapshot, (s, m)."""
         return np.array([snapshot.weights for snapshot in self.snapshots])
 
     def read_bloch_vectors(self, *, common: bool) -> FloatArray:
@@ -156,7 +155,7 @@ class Stages:
 
     def to_dict(self) -> dict[str, Any]:
         """Return the figures of all stages as a dict for JSON."""
-        figures = {
+        return {
             "agents": self.links.agents.tolist(),
             "sweeps": self.sweeps,
             "bloch_vectors": self.read_bloch_vectors(common=True).tolist(),
@@ -166,10 +165,6 @@ class Stages:
             "cycles_after": [cycle._asdict() for cycle in self.list_cycles(pruned=True)],
             "unpruned_entropies": self.measure_unpruned_entropies().tolist(),
             "entropy_limit": self.entropy_limit,
-        }
-        if self.triangles is None or self.misses is None:
-            return figures
-        return figures | {
             "links": self.links.list_links(),
             "triangles": self.triangles.total.tolist(),
             "closed_triangles": self.triangles.closed.tolist(),

@@ -1,4 +1,4 @@
-"""The thresholds of the solver of frames, by step. They fix the bits of arithmetic 4 and 5.
+"""The thresholds of the solver of frames, by step. They fix the bits of its results.
 
 τ is the caller's tolerance. Residuals and τ are compared as squared chords, which are about rad².
 `Links.limit` is τ² in that measure, and each radius is squared too. The collapse's entropy limit
@@ -61,11 +61,11 @@ class FrameThresholds:
     #: The scale of the last gossip's Cauchy loss, in median squared residuals. That loss costs a
     #: few per cent with Gaussian noise, and gains more on the long tails of real sensors.
     cauchy_scale: float = 4
-    #: In arithmetic 5, that scale in multiples of the noise that the sheaf check measures.
+    #: In the closed loop, that scale in multiples of the noise that the sheaf check measures.
     cauchy_noise_ratio: float = 3
     #: The last gossip repeats until it leaves this share of the squared residuals.
     converged_cost_ratio: float = 0.98
-    #: In arithmetic 5, it repeats if its mean squared correction exceeds this share of the noise.
+    #: The closed loop repeats it if its mean squared correction exceeds this share of the noise.
     max_settled_noise_ratio: float = 0.25
     #: It runs at most this often.
     max_gossip_passes: int = 4
@@ -108,7 +108,7 @@ class FrameThresholds:
     max_selection_agents: int = 512
     #: They also compete only up to this many links.
     max_selection_links: int = 8192
-    #: In arithmetic 5, a pruned link starts the search at a *loose* agent, which keeps fewer links.
+    #: After the closed loop, a pruned link starts the search at an agent that keeps fewer links.
     min_holding_links: int = 2
     #: The χ² test allows this multiple of the noise, which invented links let triangles understate.
     max_chi_square_ratio: float = 1.3

@@ -77,13 +77,3 @@ class Graph:
             bitmasks[high] |= lowest_free
             colours.append(lowest_free.bit_length() - 1)
         return np.array(colours, dtype=np.int64)
-
-    def walk_triangles(self) -> Iterator[tuple[int, int, int]]:
-        """Yield the links (i, j), (j, k) and (i, k) of each triangle of agents i < j < k.
-
-        Each link is given as its index in the graph's list of links.
-        """
-        for link, (i, j) in enumerate(self._pairs):
-            for k in sorted(self.neighbours[i].keys() & self.neighbours[j].keys()):
-                if k > j:
-                    yield link, self.neighbours[j][k], self.neighbours[i][k]

@@ -1,4 +1,4 @@
-"""All constants of the method that fuses maps. Frames in arithmetic 3 share its search.
+"""All constants of the method that fuses maps. Frames share its search.
 
 Changing one changes the bits of a map, and those of the search also the bits of frames.
 """

@@ -1,4 +1,4 @@
-"""The search of arithmetic 3: poses that explain the links and blame the fewest agents.
+"""The search for poses that explain the links and blame the fewest agents.
 
 Links are consistent if their motions compose to the identity round each cycle. A cycle that stays
 open has a false link, but does not show which. The search therefore makes several attempts with

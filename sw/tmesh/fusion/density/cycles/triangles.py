@@ -30,7 +30,7 @@ class Triangles(NamedTuple):
     """The result of the sheaf check, for each of m links."""
 
     closed: IntArray  #: (m,): its triangles that close
-    total: IntArray  #: (m,): its triangles; arithmetic 4 takes `THRESHOLDS.max_triangles`
+    total: IntArray  #: (m,): its triangles; `check_triangles` stops at `THRESHOLDS.max_triangles`
     trust: FloatArray  #: (m,): from 0 to 1
     noise: float  #: the mean squared error of a link in rad², by the closed triangles
 

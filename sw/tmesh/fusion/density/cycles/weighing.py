@@ -1,4 +1,4 @@
-"""The sheaf check of arithmetic 5, in which the core weighs each triangle once.
+"""The sheaf check of the closed loop, in which the core weighs each triangle once.
 
 For a triangle (k, i, j), two stored agents hold the frames that k's links give i and j. The link
 (i, j) joins them, and its residual is the triangle's error. The trust follows as in

@@ -1,4 +1,4 @@
-"""The gossip and the collapse of arithmetic 5, in one request each.
+"""The closed loop: the gossip and the collapse of a small mesh, in one request each.
 
 The core runs the program of `tmesh.core.tensor.golden.loop`. The host lists the links before it,
 and afterwards mixes the neighbours' predictions for one call of the eigensolver.

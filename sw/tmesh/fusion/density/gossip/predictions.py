@@ -1,4 +1,4 @@
-"""The collapse of arithmetic 5: one call of the eigensolver gives frames and entropies.
+"""The collapse of the closed loop: one call of the eigensolver gives frames and entropies.
 
 A frame's pure 4×4 state is (I + K) / 4, where Davenport's matrix K is linear in its three Bloch
 vectors. The mixture of an agent's predictions is therefore the state of their mean vectors.
