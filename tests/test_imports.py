@@ -61,14 +61,15 @@ ROBOTS = dict.fromkeys(("hw", "relax", "sim"), "core")
 ROBOTS |= {"poses": "node", "simulation": "simulation", "cli": "cli"}
 
 #: The only imports of a higher layer, each inside of a function.
-UPWARDS = {("tmesh.node.faults", "tmesh.simulation"), ("tmesh.cli.protocols", "tmesh_lab")}
+UPWARDS = {
+    ("tmesh.node.faults", "tmesh.simulation"),
+    ("tmesh.cli.protocols", "tmesh_lab"),
+    ("tmesh.cli.run", "tmesh_lab"),
+}
 
 #: These export, check or measure older blocks beside the present ones. All other modules reach
 #: `legacy` by name, through the two tables `older`.
-REACH_LEGACY = {
-    *("tmesh_hw.asic.operands", "tmesh_sim.batches"),
-    *(f"tmesh_lab.experiments.{name}" for name in ("accuracy", "live", "protocols")),
-}
+REACH_LEGACY = {"tmesh_hw.asic.operands", "tmesh_sim.batches", "tmesh_lab.experiments.accuracy"}
 
 
 def is_within(module: str, *packages: str) -> bool:
@@ -168,14 +169,13 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
 
 def test_only_commands_reach_the_lab(graph) -> None:
     """`tmesh measure` and `tmesh check` find theirs by name."""
-    assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols"}
+    assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols", "tmesh.cli.run"}
 
 
-@pytest.mark.parametrize("layer", ["tmesh.consensus", "tmesh_legacy.rounds.agent"])
-def test_agents_import_no_device_network_clock_or_randomness(layer: str) -> None:
+def test_agents_import_no_device_network_clock_or_randomness() -> None:
     unwanted = ("asyncio", "os", "random", "socket", "subprocess", "threading", "time")
     unwanted += ("tmesh.core.devices", "tmesh.node", "tmesh.simulation")
-    names = [name for name in MODULES if is_within(name, layer)]
+    names = [name for name in MODULES if is_within(name, "tmesh.consensus")]
     imports = {(name, other) for name in names for other in imported(name, MODULES[name])}
     assert {pair for pair in imports if is_within(pair[1], *unwanted)} == set()
 
@@ -267,9 +267,7 @@ def test_a_program_loads_only_the_layers_that_it_needs(name, tmp_path, monkeypat
         *(name_package(layer) for layer in layers),
     ]
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
-    # A node checks its bits for frames, whose default arithmetic is the older one.
-    loaded -= {module for module in loaded if name == "node" and "_legacy.frames" in module}
-    assert loaded <= ({"tmesh_legacy"} if name == "node" else set())
+    assert loaded == set()
 
 
 @pytest.mark.slow

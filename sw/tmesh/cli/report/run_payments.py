@@ -20,8 +20,6 @@ _COLUMNS = 80
 class PaymentReport:
     """Implements `RunReport`. Matplotlib is optional, so it is loaded when a method draws."""
 
-    page_package = "matplotlib"
-
     def describe_stage(self, row: Mapping[str, float]) -> str:
         return format_count(int(row["verdicts"]), "verdict")
 

@@ -18,8 +18,6 @@ def is_animated(question: Question | None, path: Path) -> bool:
 class SectionReport:
     """Implements `RunReport`. Plotting packages are optional, so each is loaded when it draws."""
 
-    page_package = "matplotlib"
-
     def describe_stage(self, row: Mapping[str, float]) -> str:
         return f"{row['openings']:.0%} of the openings"
 

@@ -72,7 +72,6 @@ def save_stage_animation(result: SectionResult, path: Path) -> None:
 
 def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     stages, weights, last = scene.stages, scene.stages.read_weights(), len(scene.vectors) - 1
-    assert stages.fitted is not None
     agents, full = format_count(len(stages.frames), "agent"), np.ones_like(weights[0])
     source = "one agent's qubits" if stages.is_looped else "random qubits"
     caption = f"Start: {agents} seek a common frame, from {source}"

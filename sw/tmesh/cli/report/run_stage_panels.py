@@ -33,7 +33,7 @@ _AXES = ("#cc79a7", GREEN, "#332288")
 
 @dataclasses.dataclass(frozen=True)
 class StageScene:
-    """The record of a fusion of frames from arithmetic 4 on, to draw at any of its s snapshots."""
+    """The record of a fusion of frames, to draw at any of its s snapshots."""
 
     result: SectionResult
     answer: Answer
@@ -45,7 +45,7 @@ class StageScene:
     @classmethod
     def collect(cls, result: SectionResult, answer: Answer) -> Self | None:
         """Return the scene of `answer`, or None if it has no such record."""
-        if not (answer.fused and (stages := answer.fused.stages) and stages.triangles):
+        if not (answer.fused and (stages := answer.fused.stages)):
             return None
         vectors = stages.read_bloch_vectors(common=True)
         lengths = np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9)
@@ -151,7 +151,6 @@ class StageScene:
         axes.set_title(f"Start: {holder}\nBloch vectors for x, y and z")
 
     def _draw_triangles(self, axes: Axes) -> None:
-        assert self.stages.triangles is not None
         self.draw_mesh(axes, self.stages.triangles.trust, pruned=~self.stages.kept)
         self.label_links(axes, self.stages.triangles.trust)
         triangles = describe_triangles(self.stages)
@@ -167,8 +166,6 @@ class StageScene:
 
     def _draw_misses(self, axes: Axes) -> None:
         misses, fitted = self.stages.misses, self.stages.fitted
-        assert misses is not None
-        assert fitted is not None
         links, is_named = np.arange(len(misses)), len(misses) <= _MAX_NAMED
         axes.vlines(links, 0, misses, np.where(fitted, BLUE, RED).tolist(), lw=120 / len(links))
         _draw_limit(axes, self.stages.tolerance_degrees, "tolerance")

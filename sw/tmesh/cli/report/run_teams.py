@@ -22,8 +22,6 @@ _MAX_WEAKNESSES = 3
 class TeamReport:
     """Implements `RunReport`. Matplotlib is optional, so it is loaded when a method draws."""
 
-    page_package = "matplotlib"
-
     def describe_stage(self, row: Mapping[str, float]) -> str:
         return f"{row['certified']:.0%} certified within teams"
 

@@ -13,7 +13,7 @@ from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, T
 from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.notes import Aggregate, Tally, decode_note
-from tmesh.consensus.sections.proposal import encode_proposal
+from tmesh.consensus.sections.proposal import Listing, encode_proposal
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
@@ -289,7 +289,8 @@ class Censor(LateOpener):
             return super().forge(to, slot, item)
         entries = self.instances[slot.id].section.items
         entries.sort(key=lambda entry: entry.author in self.collusion.signers)
-        return encode_proposal(entries[self.genesis.find_deciders(slot.resource).faults :])
+        faults = self.genesis.find_deciders(slot.resource).faults
+        return encode_proposal(Listing.of_section(entries[faults:]))
 
 
 class LockHider(LateOpener):

@@ -191,16 +191,8 @@ class Campaign:
             raise InvalidInput(f"cells: {type(cell).__name__} is no mapping")
         name = [self._measure.__module__, self._measure.__qualname__]
         head = as_json("cells", [*name, dict(cell)]).removesuffix("]")
-
-        def hash_runs(code: bytes) -> list[str]:
-            texts = (f"{head}, {seed}]".encode() for seed in self._seeds)
-            return [hashlib.sha256(code + text).hexdigest()[:32] for text in texts]
-
-        keys = hash_runs(self._code.digest)
-        if self._code.released_digest is None:
-            return keys
-        pairs = zip(hash_runs(self._code.released_digest), keys, strict=True)
-        return [released if released in self._results else key for released, key in pairs]
+        texts = (f"{head}, {seed}]".encode() for seed in self._seeds)
+        return [hashlib.sha256(self._code.digest + text).hexdigest()[:32] for text in texts]
 
 
 def check_run_count(count: int) -> None:

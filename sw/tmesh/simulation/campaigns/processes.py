@@ -1,7 +1,6 @@
 """Worker processes on this machine, which end with their parent."""
 
 import contextlib
-import logging
 import multiprocessing
 import os
 import signal
@@ -59,8 +58,6 @@ def _start_worker(ends: Connection) -> None:
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
-    # `tmesh campaign` tells of an older design once, and not once for each worker.
-    logging.getLogger("tmesh.tiers").addHandler(logging.NullHandler())
 
     def end() -> None:
         wait([ends])

@@ -5,8 +5,6 @@ from typing import Any
 
 from tmesh.simulation.studies.cells import open_cell
 from tmesh.simulation.swarm import Question, run
-from tmesh.simulation.swarm.limits import check_message_limits
-from tmesh.simulation.swarm.protocols import CampaignModel
 from tmesh.simulation.swarm.sections import list_metrics
 
 
@@ -17,11 +15,10 @@ def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     of the core, whichever device the scenario names.
     """
     with open_cell(cell) as scenario:
-        result = run(scenario.varied(device="model"), seed=seed)
+        # `Runs` warns of a retired arithmetic once for the whole campaign.
+        rules = {key: rule for key, rule in scenario.rules.items() if key != "arithmetic"}
+        result = run(scenario.varied(device="model", rules=rules), seed=seed)
     return scenario.protocol.measure(result)
-
-
-MESSAGE_MODEL = CampaignModel(play_messages, check_message_limits)
 
 
 def name_columns(question: Question | None) -> list[str]:

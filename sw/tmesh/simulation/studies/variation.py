@@ -154,8 +154,7 @@ def _merge_change(table: object, change: dict[str, Any], depth: int) -> Any:
 
 
 def _find_table(name: str, sources: list[Path]) -> str:
-    # Released campaigns name their tables from the working folder.
-    paths = [*(source.parent / name for source in sources), Path(name)]
+    paths = [source.parent / name for source in sources]
     return str(next(filter(os.path.isfile, paths), paths[0]))
 
 

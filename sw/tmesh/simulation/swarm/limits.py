@@ -9,7 +9,7 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
 
-#: The most agents. Both the round model and the message simulation keep state for each pair.
+#: The most agents. The simulation keeps state for each pair.
 MAX_AGENTS = 1 << 14
 
 #: Links of a mesh: all pairs of 4,096 agents. A genesis could not list many more.

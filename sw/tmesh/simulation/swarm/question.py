@@ -75,8 +75,8 @@ class Question(Settings):
     """For `frames`: accept a link that only one of its two agents reports. A single Byzantine agent
     can then invent a link."""
     stages: bool = False
-    """For `frames`, except in arithmetic 3: record the states during the gossip. `tmesh run` then
-    tells the stages of the protocol, and draws those of arithmetic 4 and 5."""
+    """For `frames`: record the states during the gossip. `tmesh run` then tells and draws the
+    stages of the protocol."""
     file: str | None = None
     """File with the evidence of all agents, in any format of `tmesh fuse`."""
     where: dict[str, str | int | float] = Field(default={})

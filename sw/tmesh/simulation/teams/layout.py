@@ -21,11 +21,9 @@ if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
 
 
-def choose_team_rules(
-    scenario: "Scenario", mesh: "nx.Graph[int]", f: int, degree: float
-) -> SectionRules:
+def choose_team_rules(scenario: "Scenario", mesh: "nx.Graph[int]", degree: float) -> SectionRules:
     """Return the rules with the cover. Messages need to cross only the widest team."""
-    listed = scenario.section_rules(f, diameter=1).teams
+    listed = scenario.section_rules(diameter=1).teams
     settings = scenario.teams or TeamSettings()
     build_teams = build_disjoint_teams if settings.disjoint else build_cover
     teams = listed or build_teams(mesh, settings.cell_size)
@@ -35,7 +33,7 @@ def choose_team_rules(
         if not nx.is_connected(links):
             raise InvalidInput(f"rules: teams: the mesh does not connect {team.prefix!r}")
         diameter = max(diameter, nx.diameter(links))
-    return scenario.section_rules(f, diameter, degree).model_copy(update={"teams": teams})
+    return scenario.section_rules(diameter, degree).model_copy(update={"teams": teams})
 
 
 def list_partitions(scenario: "Scenario", positions: FloatArray) -> tuple[Partition, ...]:
