@@ -32,6 +32,10 @@ class Logbook:
         self.errors = np.full_like(self.truth[..., :3], np.nan)
         #: The stated σ of each position: the root of its three variances' sum.
         self.deviations = np.full(self.truth.shape[:2], np.nan)
+        #: The horizontal, vertical and heading protection levels.
+        self.levels = np.full_like(self.errors, np.nan)
+        #: The three errors that `levels` should bound. Those of an anchored map are not aligned.
+        self.level_errors = np.full_like(self.errors, np.nan)
         #: The suspects at each keyframe that has a certified tick.
         self.suspects: dict[int, tuple[int, ...]] = {}
         self.digests: list[bytes] = []  #: of the values of all certified ticks
@@ -50,18 +54,6 @@ class Logbook:
         self.deviations[row] = np.where(np.isnan(self.errors[row, :, 0]), np.nan, stated)
         self.levels[row], self.level_errors[row] = compare_levels(chart, truth, self.honest)
         self.suspects[row] = chart.suspects
-
-    # These two arrays start at their first use, because older pickles lack them.
-
-    @functools.cached_property
-    def levels(self) -> FloatArray:
-        """The horizontal, vertical and heading protection levels."""
-        return np.full_like(self.errors, np.nan)
-
-    @functools.cached_property
-    def level_errors(self) -> FloatArray:
-        """The three errors that `levels` should bound. Those of an anchored map are not aligned."""
-        return np.full_like(self.errors, np.nan)
 
     @functools.cached_property
     def ekf_errors(self) -> FloatArray:

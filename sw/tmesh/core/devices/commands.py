@@ -30,7 +30,7 @@ from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
 from tmesh.core.tensor.plans import SweepPlan
 from tmesh.core.tiers import FALLBACK_CAUSES, log_fallback, refuse_fallback
-from tmesh.support import older, plugs
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
@@ -283,16 +283,21 @@ class TensorCore:
         """
         if len(calls) > 1 and self.run_relax == MethodType(_UNWRAPPED, self):
             return self._run_calls(calls)
-        return [plugs.call_relax(self.run_relax, call) or self._stand_in(call) for call in calls]
+        return [
+            self.run_relax(
+                *call[:4],
+                noisy=call.noisy,
+                seed=call.seed,
+                exempt=call.exempt,
+                judged=call.judged,
+                bodies=call.bodies,
+            )
+            for call in calls
+        ]
 
     def find_relax_fallback(self, call: "RelaxCall") -> str | None:
         """Return the key of `fallbacks` if the host computes `call` in the device's place."""
         return self._drivers.relax.find_fallback(call) if self._drivers else None
-
-    def _stand_in(self, call: "RelaxCall") -> "RelaxReply":
-        """Stand in for a program's own RELAX, which has no seed."""
-        self._count_fallback("unsupported")
-        return plugs.RelaxHost().run_calls([plugs.check_relax_call(call)])[0]
 
     def _run_calls(self, calls: Sequence["RelaxCall"]) -> list["RelaxReply"]:
         replies = self._require_drivers().relax.run_calls(list(map(plugs.check_relax_call, calls)))
@@ -301,7 +306,7 @@ class TensorCore:
 
     def _open_drivers(self) -> Drivers | None:
         """Return the drivers that compute for this device, or None if it has no integers."""
-        return older.adapt_core(self) if hasattr(self, "_execute") else None
+        return None
 
     @functools.cached_property
     def _drivers(self) -> Drivers | None:

@@ -61,9 +61,6 @@ class Calibration:
     residuals: int  #: of measurements
     outliers: float  #: their share of those
 
-    def __setstate__(self, state: dict[str, object]) -> None:
-        vars(self).update({"hidden_scale": math.inf} | state)  # release 0.5.0 did not bound it
-
 
 def estimate_noise(
     windows: Sequence[TrackedWindow], sensor: Sensor, drift: Drift, step: float
