@@ -77,7 +77,7 @@ def test_the_command_prints_what_it_writes(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], arithmetic: str, steps: str
 ) -> None:
     path = tmp_path / "new" / "found.json"
-    command = ["convergence", "--cases", "20", "--generations", "2", "--json", str(path)]
+    command = ["measure", "convergence", "--cases", "20", "--generations", "2", "--json", str(path)]
     assert main([*command, "--arithmetic", arithmetic]) == 0
     found, printed = json.loads(path.read_text()), capsys.readouterr().out
     assert found["limits"]["residual"] == bounds.RESIDUAL[4]

@@ -10,7 +10,6 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tmesh.cli import main
-from tmesh_lab.commands.fusion import align_tables
 from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs, lie_tables, wide_tables
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
 from tmesh_lab.experiments.frame_rules import WIDE_RULES
@@ -81,7 +80,7 @@ def test_the_table_lies_counts_the_search_that_saves_a_run(monkeypatch):
     monkeypatch.setattr(lie_tables, "list_peers", lambda _: {})
     rows = lie_tables.measure_lies(range(4002, 4003), with_gtsam=False)
     misled, host, _ = (row for row in rows if row.get("mesh") == "all")
-    assert (misled["arithmetic 5"], misled["5 without the search"]) == (0, 1)
+    assert (misled["T-MESH"], misled["T-MESH without the search"]) == (0, 1)
     assert (host["runs"], host["runs with a search"], host["runs that the search won"]) == (2, 1, 1)
 
 
@@ -89,7 +88,7 @@ def test_the_table_lies_counts_the_search_that_saves_a_run(monkeypatch):
 def test_an_easy_mesh_needs_no_single_rule(rule):
     trial = MeshTrial(draw_mesh(6, 0, 1, "deceive-one"))
     with frame_tables.switch_off(rule):
-        frames = tmesh.fuse(trial.evidence, arithmetic=4).value
+        frames = tmesh.fuse(trial.evidence).value
     assert trial.measure_errors(frames).max() < 3
 
 
@@ -100,23 +99,21 @@ def test_a_view_graph_is_scored_after_an_alignment_that_ignores_an_outlier(tmp_p
     arrays = {"I": [i + 1, j + 1], "RR": links.transpose(1, 2, 0), "Rgt": known.transpose(1, 2, 0)}
     savemat(tmp_path / "graph.mat", arrays)
     graph = ViewGraph.read(tmp_path / "graph.mat")
-    frames = tmesh.fuse(graph.evidence, arithmetic=4).value
+    frames = tmesh.fuse(graph.evidence).value
     frames[4] = Rotation.from_euler("x", 30, degrees=True) * frames[4]
     assert graph.measure_errors(frames) == pytest.approx([0, 0, 0, 0, 30], abs=0.1)
 
 
 def test_a_missing_view_graph_gets_one_line(tmp_path, capsys):
-    assert main(["fusion", "graphs", "--graph", str(tmp_path)]) == 2
+    assert main(["measure", "fusion", "graphs", "--graph", str(tmp_path)]) == 2
     assert "no view graph" in capsys.readouterr().err
 
 
-def test_the_table_gossip_measures_the_given_arithmetic(monkeypatch, capsys):
+def test_the_table_gossip_finds_the_frames_of_five_agents(monkeypatch):
     monkeypatch.setattr(gossip_runs, "SWARMS", {"five": {}})
-    tables = []
-    for options in [], ["--arithmetic", "4"], ["--arithmetic", "1"]:
-        assert main(["measure", "fusion", "gossip", "--runs", "1", *options]) == 0
-        tables.append(capsys.readouterr().out)
-    assert tables[0] == tables[1] != tables[2]
+    (row,) = gossip_runs.measure_gossip(range(1))
+    assert (row["runs off"], row["runs with two certificates"]) == (0, 0)
+    assert 0 < row["RMSE, °"] < 3
 
 
 @pytest.mark.parametrize("rule", WIDE_RULES)
@@ -146,7 +143,7 @@ def test_a_turned_minority_is_wrong_and_one_stray_frame_turns_no_run():
     assert [FrameCount(200, 200, wrong).is_turned for wrong in (1, 89)] == [False, True]
 
 
-def test_the_table_scale_keeps_its_released_rows_and_keys(tmp_path):
+def test_the_table_scale_has_each_solver_and_a_picture(tmp_path):
     for module in "pytheia", "pycolmap":
         pytest.importorskip(module, reason="the extras vision and gtsam are in no lock")
     rows = list(wide_tables.measure_scale(range(2), [(100, "10 % random")]))
@@ -157,12 +154,3 @@ def test_the_table_scale_keeps_its_released_rows_and_keys(tmp_path):
         assert row.keys() >= {"error, least squares = 1", "off", "with a frame, %"}
     wide_tables.draw_scale(rows, tmp_path / "scale.svg")
     assert "tuned Theia" in (tmp_path / "scale.svg").read_text("utf-8")
-
-
-@pytest.mark.parametrize("count", [1, 2, 5])
-def test_each_row_of_the_json_keeps_its_label_beside_a_second_table(count):
-    first = [{"mesh": "ring", "runs off": 1}, {"mesh": "all", "runs off": 3}]
-    second = [{"solver": f"peer {number}", "turned runs": number} for number in range(count)]
-    rows = align_tables([*first, *second], "solver")
-    assert {row["mesh"]: row["runs off"] for row in rows} == {"ring": 1, "all": 3}
-    assert [row["turned runs"] for row in rows if "solver" in row] == list(range(count))

@@ -1,4 +1,4 @@
-"""The tools that measure fusion: sensors, lies, the reference solver and `tmesh fusion`."""
+"""The tools that measure fusion: sensors, lies, the reference solver and the command."""
 
 import sys
 
@@ -56,5 +56,5 @@ def test_least_squares_spreads_the_gap_of_a_ring_evenly() -> None:
 
 def test_a_missing_gtsam_gets_an_install_hint(monkeypatch: pytest.MonkeyPatch, capsys) -> None:
     monkeypatch.setitem(sys.modules, "gtsam", None)
-    assert main(["fusion", "--gtsam"]) != 0
+    assert main(["measure", "fusion", "--gtsam"]) != 0
     assert "[gtsam]'" in capsys.readouterr().err

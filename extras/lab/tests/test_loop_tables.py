@@ -29,7 +29,7 @@ def test_the_table_loop_judges_a_room_and_switches_off_each_rule(tmp_path, monke
 
     rows = measure("loop", tmp_path, f"--graph={tmp_path}")
     room = rows["room scans at 8°"]
-    assert (room["runs"], room["5: runs off"], room["5: right frames, %"]) == (1, 0, "100.00")
+    assert (room["runs"], room["runs off"], room["right frames, %"]) == (1, 0, "100.00")
     assert rows["all"]["runs"] == 4
     assert rows.keys() >= LOOP_RULES.keys()
     assert rows["the loop's interference"]["mean steps"] != rows["nothing"]["mean steps"]
@@ -43,10 +43,9 @@ def test_a_folder_without_scans_gets_one_line(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.slow
-def test_the_table_team_counts_three_round_trips_and_fewer_cycles(tmp_path):
+def test_the_table_team_counts_three_round_trips(tmp_path):
     pytest.importorskip("pytheia")
     rows = measure("team", tmp_path)
-    assert rows["plain C, ms"]["arithmetic 5"] > 0
-    assert rows["round trips"]["arithmetic 5"] == 3
-    cycles = rows["cycles on the chip"]
-    assert 0 < 2 * cycles["arithmetic 5"] < cycles["arithmetic 4"]
+    assert rows["plain C, ms"]["median"] > 0
+    assert rows["round trips"]["median"] == 3
+    assert 0 < rows["cycles on the chip"]["median"] < 150_000

@@ -5,11 +5,11 @@ import dataclasses
 import numpy as np
 import pytest
 
+from extras.lab.tests import tracks
 from tests.ports import find_free_ports
 from tests.public_data import find_data
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live, streams
-from tmesh_lab.legacy.experiments import tracks
 
 
 def test_the_error_of_a_driving_robot_is_its_speed_times_the_age_of_the_map(monkeypatch):

@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 from tmesh.cli import main
 
 
@@ -30,9 +28,8 @@ def test_the_relay_lies_between_the_limit_and_four_times_that(tmp_path):
     assert "median agent" in (tmp_path / "relay.svg").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("options", [[], ["--arithmetic=5"]])
-def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(options, tmp_path):
-    rows = {row["lie"]: row for row in measure("lies", tmp_path, "--agents=72", *options)}
+def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(tmp_path):
+    rows = {row["lie"]: row for row in measure("lies", tmp_path, "--agents=72")}
     honest, captured = rows["none"], rows["one captured team"]
     assert rows["corridor, liars in one overlap"]["runs with a wrong frame"] == 0
     assert (honest["runs with a wrong frame"], honest["in a part, %"]) == (0, "100.0")
@@ -48,17 +45,15 @@ def test_teams_survive_short_walks_but_not_long_ones(tmp_path):
 def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypatch):
     monkeypatch.setattr("tmesh_lab.experiments.relay_meshes.AGENTS", 16)
     healthy, *rows = measure("relay", tmp_path, "--agents=16")
-    assert all(row.keys() > healthy.keys() for row in rows)  # older programs read these keys
     seconds = {row["mesh"]: row["last agent, s"] for row in rows}
     assert seconds["slow motion"] < 1.3 * healthy["last agent, s"]
     assert seconds["short fade"] > healthy["last agent, s"]
 
 
-def test_a_row_of_payments_has_both_versions_and_the_risk_of_capture(tmp_path, monkeypatch):
+def test_a_row_of_payments_has_their_times_and_the_risk_of_capture(tmp_path, monkeypatch):
     monkeypatch.setattr("tmesh_lab.experiments.team_payments.DURATION", 2.0)
     options = "--agents=16", "--seed=1", f"--picture={tmp_path}/payments.svg"
     (row,) = measure("payments", tmp_path, *options)
     assert (row["committed, %"], row["one team is captured in"]) == (100, 300)
     assert 0 < row["median, s"] < row["99th percentile, s"]
-    assert row["median, s"] < row["version 1, median, s"]
-    assert "version 2" in (tmp_path / "payments.svg").read_text(encoding="utf-8")
+    assert "99th percentile" in (tmp_path / "payments.svg").read_text(encoding="utf-8")

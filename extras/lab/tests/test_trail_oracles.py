@@ -12,8 +12,6 @@ from tmesh_lab.experiments.trails import recordings
 from tmesh_lab.experiments.trails.cases import to_graph
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph
 from tmesh_lab.experiments.trails.smoother import CAUCHY_WIDTH, smooth
-from tmesh_lab.legacy.experiments.trail_reasons import derive_reasons
-from tmesh_robots.poses.trails.messages.encoded_map import Reason
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.geometry import compute_distances
 from tmesh_robots.simulation.scores import score_places
@@ -66,36 +64,6 @@ def test_the_c_peer_finds_the_drones_from_random_starts():
     flight = draw_flight(16, 0)
     places = FloatRelaxation(to_graph(flight), np.random.default_rng(0)).run()
     assert measure_worst(places, flight.truth[:, -1]) < 0.4
-
-
-@pytest.mark.parametrize(
-    ("motion", "expected"),
-    [
-        ("wander", [set()] * 7),
-        ("parked", [{Reason.TOO_LITTLE_MOTION}] * 7),
-        ("take-off", [{Reason.TOO_LITTLE_MOTION}] * 7),
-        ("formation", [{Reason.TOO_LITTLE_MOTION}] * 7),
-        ("lines", [{Reason.TWO_PLACES_FIT}] * 7),
-        ("level", [{Reason.TWO_PLACES_FIT}] * 7),
-        ("two-groups", [set()] * 5 + [{Reason.APART}] * 2),
-    ],
-)
-def test_the_geometry_gives_each_motion_its_known_reason(motion, expected):
-    flight = draw_flight(7, 0, motion=motion)
-    assert derive_reasons(flight.truth[..., :3], flight.links, 0.1, 2) == expected
-
-
-def test_heights_leave_level_flight_no_reason():
-    flight = draw_flight(7, 0, motion="level")
-    assert derive_reasons(flight.truth[..., :3], flight.links, 0.1, 2, heights=True) == [set()] * 7
-
-
-def test_robots_without_links_or_with_few_have_those_reasons():
-    flight = draw_flight(7, 0)
-    links = flight.links
-    links[0], links[:, 0], links[1, 4:], links[4:, 1] = False, False, False, False
-    lonely, loose, *others = derive_reasons(flight.truth[..., :3], links, 0.1, 2)
-    assert (lonely, loose, others) == ({Reason.NO_LINK}, {Reason.TOO_FEW_LINKS}, [set()] * 5)
 
 
 @pytest.mark.long_cases(read=[recordings.read_tracks, recordings.read_raw_tracks])

@@ -13,9 +13,8 @@ from tests.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live
-from tmesh_lab.experiments.trails import ablations, accuracy, stream
+from tmesh_lab.experiments.trails import ablations, accuracy, stream, tracking
 from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
-from tmesh_lab.legacy.experiments import trail_tables
 
 
 def measure(table, only):
@@ -23,20 +22,19 @@ def measure(table, only):
 
 
 def test_the_command_prints_the_chosen_rows_and_stores_them(tmp_path):
-    options = ["--seeds", "3", "--first-seed", "5", "--only", "^7", "--json"]
-    result = CliRunner().invoke(app, ["measure", "trail", "honest", *options, f"{tmp_path}/a.json"])
+    options = ["--seeds", "3", "--first-seed", "5", "--only", "^2 of 7, shift$", "--json"]
+    result = CliRunner().invoke(app, ["measure", "trail", "lies", *options, f"{tmp_path}/a.json"])
     assert result.exit_code == 0, result.output
-    assert "\n| 7 drones, f = 2 | 3 | 0 |" in result.output
+    assert "\n| 2 of 7, shift | 3 | 0 |" in result.output
     (row,) = json.loads((tmp_path / "a.json").read_text())
-    assert 0.03 < float(row["best, m"]) < 0.2
-    assert 0.7 < float(row["ratio"]) < 1.6
+    assert 0.03 < float(row["error, m"]) < 0.2
 
 
 def test_a_table_refuses_rows_that_it_lacks():
-    with pytest.raises(InvalidInput, match="in none of 7 drones"):
-        measure(trail_tables.measure_honest, "8 drones")
+    with pytest.raises(InvalidInput, match="in none of 2 of 7"):
+        measure(accuracy.measure_lies, "8 drones")
     with pytest.raises(InvalidInput, match="needs the folder --data"):
-        measure(trail_tables.measure_real, "")
+        measure(tracking.measure_recorded, "")
 
 
 def test_the_figures_count_only_honest_robots_and_tell_poses_from_positions():

@@ -1,9 +1,7 @@
 """`tmesh measure fusion`: accuracy and cost of fusing evidence."""
 
 import functools
-import itertools
-import pkgutil
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -15,53 +13,23 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh_lab.experiments.fusion import Row
 
-_ANY_ARITHMETIC = (
-    "gossip",
-    "frames",
-    "warnings",
-    "honest",
-    "attitude",
-    "cost",
-    "lies",
-    "team",
-    "loop",
-    "transaction",
-)
-
-#: For the commands that have gained a second table, a column that only this table has.
-_SECOND_TABLES = {
-    "lies": "solver",
-    "wide": "turned runs",
-    "graphs": "graph and odometry",
-    "speed": "mesh",
-    "transaction": "transactions",
-}
-
 
 def fusion(
     table: Annotated[
         str,
         typer.Argument(
-            help="The table: lies, colluders, ablations, wide, hyperedges, scale, graphs or speed "
-            "for arithmetic 4; team or loop for 5 beside 4; gossip, frames, warnings, honest, "
-            "attitude, transaction or cost for any."
+            help="The table: lies, colluders, ablations, loop, wide, hyperedges, scale, graphs, "
+            "speed, team, gossip or transaction."
         ),
-    ] = "frames",
+    ] = "lies",
     runs: Annotated[
         int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
     ] = 40,
     seed: Seed = 0,
     gtsam: Annotated[
-        bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to frames, lies or graphs.")
+        bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to lies or graphs.")
     ] = False,
     json_path: JsonPath = None,
-    arithmetic: Annotated[
-        int | None,
-        typer.Option(
-            help="The version of the arithmetic for frames. Default: 1, but 4 for gossip and lies. "
-            "With 5, lies also counts the host's searches."
-        ),
-    ] = None,
     graph: Annotated[
         list[Path] | None,
         typer.Option(help="A real graph: a .mat, an .npz, or a folder of CSV or .npz files."),
@@ -74,8 +42,7 @@ def fusion(
         bool,
         typer.Option(
             "--brief",
-            help="Save time: team has only arithmetic 5, and scale lacks COLMAP and the mesh of "
-            "a million agents.",
+            help="Save time: scale lacks COLMAP and the mesh of a million agents.",
         ),
     ] = False,
 ) -> None:
@@ -96,15 +63,9 @@ def fusion(
     from tmesh_lab.experiments.team_speed import measure_team
     from tmesh_lab.experiments.transaction_speed import measure_transaction
 
-    if arithmetic is None:
-        arithmetic = 4 if table == "gossip" else 1
-    measure_lies = lie_tables.measure_lies if arithmetic == 5 else frame_tables.measure_lies
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
-        "frames": functools.partial(
-            _measure_older, "frames", with_gtsam=gtsam, arithmetic=arithmetic
-        ),
-        "gossip": functools.partial(measure_gossip, arithmetic=arithmetic),
-        "lies": functools.partial(measure_lies, with_gtsam=gtsam),
+        "gossip": measure_gossip,
+        "lies": functools.partial(lie_tables.measure_lies, with_gtsam=gtsam),
         "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
         "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),
         "colluders": colluder_tables.measure_colluders,
@@ -112,23 +73,15 @@ def fusion(
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
         "scale": functools.partial(wide_tables.measure_scale, is_brief=brief),
         "speed": frame_tables.measure_speed,
-        "team": functools.partial(measure_team, is_brief=brief),
+        "team": measure_team,
         "transaction": measure_transaction,
         "loop": functools.partial(loop_tables.measure_loop, paths=graph or ()),
-        "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
-        "honest": functools.partial(_measure_older, "honest", arithmetic=arithmetic),
-        "attitude": functools.partial(_measure_older, "attitude"),
-        "cost": functools.partial(_measure_older, "cost", arithmetic=arithmetic),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
-    if gtsam and table not in ("frames", "lies", "graphs"):
-        raise InvalidInput(f"--gtsam applies to the tables frames, lies and graphs, not {table}")
-    if brief and table not in ("team", "scale"):
-        raise InvalidInput(f"--brief applies to the tables team and scale, not {table}")
-    if table == "lies" and arithmetic not in (1, 4, 5):
-        raise InvalidInput(f"the table lies has arithmetic 4 or 5, not {arithmetic}")
-    if arithmetic not in (1, 4) and table not in _ANY_ARITHMETIC:
-        raise InvalidInput(f"the table {table} has arithmetic 4, not {arithmetic}")
+    if gtsam and table not in ("lies", "graphs"):
+        raise InvalidInput(f"--gtsam applies to the tables lies and graphs, not {table}")
+    if brief and table != "scale":
+        raise InvalidInput(f"--brief applies to the table scale, not {table}")
     if table not in ("ablations", "hyperedges", "loop") and bool(graph) != (table == "graphs"):
         raise InvalidInput(
             "--graph is needed for graphs, and optional for ablations, hyperedges and loop"
@@ -139,29 +92,11 @@ def fusion(
     stop_interpreting()
     hidden = wide_tables.SCALE_DETAILS if table == "scale" else ()
     rows = print_tables(measure_rows(range(seed, seed + runs)), hidden)
-    write_json(json_path, align_tables(rows, _SECOND_TABLES.get(table)))
+    write_json(json_path, rows)
     if picture and table == "colluders":
         colluder_tables.draw_parts(seed, picture)
     elif picture:
         wide_tables.draw_scale(rows, picture)
-
-
-def _measure_older(table: str, seeds: range, **options: object) -> Iterable["Row"]:
-    module = "tmesh_lab.legacy.experiments.fusion_tables"
-    return pkgutil.resolve_name(f"{module}:measure_{table}")(seeds, **options)
-
-
-def align_tables(rows: Sequence["Row"], column: str | None) -> list["Row"]:
-    """Put the rows that have `column` beside the other rows, as further columns.
-
-    Each row of the JSON thus has the keys of the first table, and a program finds the second table
-    by its keys. If that one is longer, the first rows repeat.
-    """
-    first = [row for row in rows if column not in row]
-    second = [row for row in rows if column in row]
-    padded = [*first, *itertools.islice(itertools.cycle(first), max(len(second) - len(first), 0))]
-    empty: Row = {}
-    return [own | beside for own, beside in itertools.zip_longest(padded, second, fillvalue=empty)]
 
 
 def print_tables(rows: Iterable["Row"], hidden: Collection[str] = ()) -> list["Row"]:

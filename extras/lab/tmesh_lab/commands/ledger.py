@@ -22,8 +22,7 @@ def ledger(
         typer.Option(
             exists=True,
             file_okay=False,
-            help="A checkout of an earlier release, whose nodes then decide the single "
-            "transactions. From 0.12.0 on, its payments are compared too.",
+            help="For ratios: a checkout of release 0.13.0 or later.",
         ),
     ] = None,
     json_path: JsonPath = Path("build/ledger.json"),
@@ -35,15 +34,17 @@ def ledger(
     from tmesh_lab.experiments.wallet_speed import measure_wallets
 
     checks.choice("part", part, ("nodes", "merge", "wallet", "ratios"))
+    if baseline is not None and part != "ratios":
+        raise InvalidInput(f"--baseline applies to the part ratios, not {part}")
     check_outputs(json_path)
     if part == "nodes":
-        rows = measure_ledger(blocks, baseline)
+        rows = measure_ledger(blocks)
     elif part == "merge":
         rows = measure_merges()
     elif part == "wallet":
         rows = measure_wallets()
     elif baseline is None:
-        raise InvalidInput("ratios: name a checkout of release 0.12.0 with --baseline")
+        raise InvalidInput("ratios: name a checkout of an earlier release with --baseline")
     else:
         rows = compare_releases(baseline)
     write_json(json_path, print_tables(rows))

@@ -1,4 +1,4 @@
-"""`tmesh measure map`: accuracy and cost of maps."""
+"""`tmesh measure map`: the accuracy of maps."""
 
 import pkgutil
 from pathlib import Path
@@ -14,21 +14,14 @@ from tmesh_lab.commands.fusion import print_tables
 _TABLES = {
     **dict.fromkeys(("honest", "colluders", "backing"), "experiments.poses.maps"),
     "scans": "experiments.poses.public_maps",
-    **dict.fromkeys(
-        ("probing", "steps", "speed", "cost", "graphs"), "legacy.experiments.map_tables"
-    ),
-    "floods": "legacy.experiments.map_floods",
-    "ablations": "legacy.experiments.map_ablations",
 }
-
-_PUBLIC = "scans", "graphs", "ablations"
 
 
 def map(
     table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_TABLES)}.")],
     data: Annotated[
         Path | None,
-        typer.Option(help="The folder of the public data, for scans, graphs and ablations."),
+        typer.Option(help="The folder of the public data, for scans."),
     ] = None,
     runs: Annotated[
         int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
@@ -36,14 +29,12 @@ def map(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure the accuracy, speed and memory of maps. Most tables compare them with GTSAM."""
+    """Measure the accuracy of maps, beside GTSAM."""
     from tmesh.support import checks
 
     checks.choice("table", table, list(_TABLES))
-    if (table in _PUBLIC) != (data is not None):
-        raise InvalidInput(
-            "--data must name a folder for the tables scans, graphs and ablations, and no other"
-        )
+    if (table == "scans") != (data is not None):
+        raise InvalidInput("--data must name a folder for the table scans, and no other")
     check_outputs(json_path)
     measure_rows = pkgutil.resolve_name(f"tmesh_lab.{_TABLES[table]}:measure_{table}")
     write_json(json_path, print_tables(measure_rows(data or range(seed, seed + runs))))

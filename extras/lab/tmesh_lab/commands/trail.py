@@ -18,10 +18,6 @@ _TABLES = {
         name: f"experiments.trails.{name}"
         for name in ("ablations", "speed", "stream", "partitions")
     },
-    **dict.fromkeys(
-        ("real", "honest", "backed", "motions", "covariances"), "legacy.experiments.trail_tables"
-    ),
-    "floods": "legacy.experiments.trail_floods",
 }
 
 #: These columns nearly repeat others, so only `--json` has them.

@@ -1,4 +1,4 @@
-"""The rules of arithmetic 4 and 5, and how an ablation switches each of them off."""
+"""The rules of the solver of frames, and how an ablation switches each of them off."""
 
 import contextlib
 import math
@@ -70,7 +70,7 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
     "doubt of symmetries": ("min_symmetric_share", 1),
 }
 
-#: The same for the closed loop of arithmetic 5.
+#: The same for the closed loop, which solves meshes of up to 64 agents.
 LOOP_RULES: dict[str, tuple[str, Any]] = {
     "the loop's interference": ("gossip.closed_loop.loop.interfere", lambda *_: []),
     "repeating the refinement": ("max_settled_noise_ratio", math.inf),
@@ -98,5 +98,5 @@ def switch_off(rule: str | None) -> Iterator[None]:
 
 
 def skip_sweeps() -> contextlib.AbstractContextManager[Any]:
-    """Return a context in which arithmetic 4 runs no sweep, as if each U were the identity."""
+    """Return a context in which the solver runs no sweep, as if each U were the identity."""
     return mock.patch.object(CountingCore, "run_plan", lambda _, __, qubits, ___: qubits)

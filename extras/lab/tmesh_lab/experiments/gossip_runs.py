@@ -25,14 +25,13 @@ SWARMS: dict[str, dict[str, Any]] = {
 }
 
 
-def measure_gossip(seeds: range, arithmetic: int = 4) -> Iterator[Row]:
+def measure_gossip(seeds: range) -> Iterator[Row]:
     """Simulate the whole protocol on `model`, and yield a row for each of `SWARMS`.
 
     A run is off if an honest agent has no certificate, no frame, or an error beyond the tolerance.
     """
     for label, changes in SWARMS.items():
         changes = changes | {"device": "model", "question.stages": False}
-        changes["rules.arithmetic"] = arithmetic
         scenario = vary_scenario(Scenario.shipped("gossip"), changes, [])
         ours, least_squares, off, conflicts = [], [], 0, 0
         for seed in seeds:

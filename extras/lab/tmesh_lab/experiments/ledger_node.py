@@ -1,7 +1,6 @@
 """One node of `tmesh measure ledger`, which takes its orders as lines of JSON.
 
-It runs as a script, also with release 0.11.0 or 0.12.0 on its path. So it imports the ledger only
-on demand.
+It runs as a script, so that an earlier release can be on its path.
 """
 
 import asyncio
@@ -21,6 +20,7 @@ from typing import Any
 import tmesh
 from tmesh.consensus.wire import Signer
 from tmesh.node.control import Control
+from tmesh.payments import Output, Transfer
 
 Call = Callable[[], Awaitable[object]]
 
@@ -75,8 +75,6 @@ async def _prepare_lanes(node: tmesh.Node, order: dict[str, Any]) -> list[list[C
 
 async def _sign_payments(node: tmesh.Node, length: int) -> list[Call]:
     """Issue a coin to a new key, and sign the payments that each spend the last one's change."""
-    from tmesh.payments import Output, Transfer
-
     ledger, owner = node.ledger, Signer.generate(0)
     coin = Output(owner.public, "credit", _COIN, owner.public)
     transfer = Transfer([], [coin])

@@ -19,7 +19,7 @@ import timeit
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.wire import Signer
@@ -115,13 +115,10 @@ FIGURES = {
 }
 
 
-def measure_ledger(blocks: int, baseline: Path | None) -> Iterator[Row]:
-    """Yield a row for each case. The `baseline` checkout decides the single transactions.
-
-    If that checkout has a ledger, the rows of `compare_releases` follow.
-    """
+def measure_ledger(blocks: int) -> Iterator[Row]:
+    """Yield a row for each case."""
     with _open_bench() as bench:
-        with bench.run_swarm(ledger=False, checkout=baseline) as swarm:
+        with bench.run_swarm(has_ledger=False) as swarm:
             yield from swarm.measure(_TRANSACTIONS)
         with bench.run_swarm(has_judge=True) as swarm:
             yield from swarm.measure({"full blocks, distinct beliefs": _LOADED})
@@ -144,8 +141,6 @@ def measure_ledger(blocks: int, baseline: Path | None) -> Iterator[Row]:
             "a second": 1 / check,
             "CPU, µs": 1e6 * check,
         }
-    if baseline is not None and _has_ledger(baseline):
-        yield from compare_releases(baseline)
 
 
 def measure_cases(names: Sequence[str]) -> Iterator[Row]:
@@ -159,13 +154,13 @@ def measure_cases(names: Sequence[str]) -> Iterator[Row]:
 def compare_releases(
     baseline: Path, names: Collection[str] = tuple(FIGURES), rounds: int = 3
 ) -> Iterator[Row]:
-    """Yield some `FIGURES` of version 2, of a checkout's nodes in version 1, and their ratios.
+    """Yield some `FIGURES` of the nodes of a `baseline` checkout, our own, and their ratios.
 
     Both swarms take turns, since a shared core's speed drifts. A figure is the median of the
     `rounds`. A case with a fault runs once, as timers decide its time.
     """
-    if not _has_ledger(baseline):
-        raise InvalidInput(f"baseline: {baseline} has no ledger; check out release 0.12.0")
+    if not (baseline / "sw" / "tmesh").is_dir():
+        raise InvalidInput(f"baseline: {baseline} is no checkout of T-MESH")
     wanted = {name: FIGURES[name] for name in names}
     cases = dict.fromkeys(figure.case for figure in FIGURES.values() if figure in wanted.values())
     with _open_bench() as bench:
@@ -173,7 +168,7 @@ def compare_releases(
             own_cases = [case for case in cases if (case in _DEATHS) == are_deaths]
             if not own_cases:
                 continue
-            with bench.run_swarm(ledger=True, checkout=baseline) as old, bench.run_swarm() as new:
+            with bench.run_swarm(checkout=baseline) as old, bench.run_swarm() as new:
                 for case in own_cases:
                     figures = {name: each for name, each in wanted.items() if each.case == case}
                     yield from _compare_case(old, new, case, figures, rounds)
@@ -193,11 +188,7 @@ def _compare_case(
     for name, (_, column, scale) in figures.items():
         before = scale * statistics.median(float(row[column]) for row, _ in turns)
         now = scale * statistics.median(float(row[column]) for _, row in turns)
-        yield {"case": name, "version 1": before, "version 2": now, "ratio": now / before}
-
-
-def _has_ledger(checkout: Path) -> bool:
-    return (checkout / "sw" / "tmesh" / "payments").is_dir()
+        yield {"case": name, "baseline": before, "this release": now, "ratio": now / before}
 
 
 class _Swarm:
@@ -278,13 +269,13 @@ class _Bench:
     def run_swarm(
         self,
         *,
-        ledger: bool | Literal[2] = 2,
+        has_ledger: bool = True,
         has_judge: bool = False,
         blocks: int = 0,
         checkout: Path | None = None,
     ) -> Iterator[_Swarm]:
-        """Run four nodes with the rule `ledger`, from a `checkout` or else from this release."""
-        rules = SectionRules(witnesses=2, hashed_proposals=True, arithmetic=5, ledger=ledger)
+        """Run four nodes, from a `checkout` or else from this release."""
+        rules = SectionRules(witnesses=2, hashed_proposals=True, ledger=2 if has_ledger else False)
         environment = dict(self._environment)
         if checkout is not None:
             tops = "sw", "extras/robots", "extras/legacy"

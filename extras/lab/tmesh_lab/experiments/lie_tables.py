@@ -1,4 +1,4 @@
-"""The table lies of `tmesh measure fusion` in arithmetic 5, and the host's share of its work."""
+"""The table lies of `tmesh measure fusion`, and the host's share of its work."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
@@ -28,10 +28,9 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
         for seed in seeds:
             trial = MeshTrial(draw(seed))
             fused, stages = _fuse_with_stages(trial)
-            solutions = {"arithmetic 5": fused.value}
+            solutions = {"T-MESH": fused.value}
             with switch_off("rivals"):
-                solutions["5 without the search"] = fuse(trial.evidence, arithmetic=5).value
-            solutions["arithmetic 4"] = fuse(trial.evidence, arithmetic=4).value
+                solutions["T-MESH without the search"] = fuse(trial.evidence).value
             for name, plan in peers.items():
                 solve, read = plan(trial.links)
                 solutions[name] = read(solve())
@@ -52,9 +51,9 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
 
 
 def _fuse_with_stages(trial: MeshTrial) -> tuple[Fused, StageResults]:
-    """Fuse in arithmetic 5. A trace would also show the stages, but takes far longer."""
+    """Fuse, and keep the stages. A trace would also show them, but takes far longer."""
     with mock.patch.object(protocol, "StageResults", wraps=StageResults) as build:
-        fused = fuse(trial.evidence, arithmetic=5)
+        fused = fuse(trial.evidence)
     return fused, StageResults(*build.call_args.args)
 
 

@@ -1,4 +1,4 @@
-"""The table loop of `tmesh measure fusion`: arithmetic 5 against 4, for up to 64 agents."""
+"""The table loop of `tmesh measure fusion`: the closed loop, on meshes of up to 64 agents."""
 
 import contextlib
 import itertools
@@ -21,7 +21,7 @@ from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial
 from tmesh_lab.experiments.frame_rules import LOOP_RULES, switch_off
 from tmesh_lab.experiments.frame_scores import count_frames
-from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.wide_meshes import SHAPES, WideMesh, draw_wide_mesh
 
 _LIES = (
@@ -39,33 +39,27 @@ class _Score(NamedTuple):
 
 
 def measure_loop(seeds: range, paths: Sequence[Path] = ()) -> Iterator[Row]:
-    """Yield both arithmetics' results for each kind of mesh, and then the ablations of the loop.
+    """Yield the results for each kind of mesh, and then the ablations of the loop.
 
     `paths` are folders with scans of rooms.
     """
     kinds = defaultdict[str, list[WideMesh]](list)
     for label, mesh in _draw_meshes(seeds):
         kinds[label].append(mesh)
-    older = {label: _score_meshes(meshes, 4) for label, meshes in kinds.items()}
-    newer = {label: _score_meshes(meshes, 5) for label, meshes in kinds.items()}
-    for label in kinds:
-        yield {"meshes": label, **_compare_scores(older[label], newer[label])}
-    everything, old_scores, new_scores = (
-        list(itertools.chain(*each.values())) for each in (kinds, older, newer)
-    )
-    yield {"meshes": "all", **_compare_scores(old_scores, new_scores)}
+    scores = {label: _score_meshes(meshes) for label, meshes in kinds.items()}
+    scores["all"] = list(itertools.chain(*scores.values()))
+    for label, own in scores.items():
+        yield {"meshes": label, **_summarise_scores(own)}
 
     for label, tolerance, meshes in *_draw_extremes(seeds), *_read_rooms(paths):
-        both = (_score_meshes(meshes, version, tolerance) for version in (4, 5))
-        yield {"meshes": label, **_compare_scores(*both)}
+        yield {"meshes": label, **_summarise_scores(_score_meshes(meshes, tolerance))}
 
+    everything = list(itertools.chain(*kinds.values()))
     for rule in None, *LOOP_RULES:
         with switch_off(rule):
-            scores = _score_meshes(everything, 5)
-        row = _compare_scores(old_scores, scores)
-        shown = {title: row[title] for title in row if title.startswith(("5", "error"))}
-        steps = round(sum(score.steps for score in scores) / len(scores))
-        yield {"without": rule or "nothing", **shown, "mean steps": steps}
+            ablated = _score_meshes(everything)
+        steps = round(sum(score.steps for score in ablated) / len(ablated))
+        yield {"without": rule or "nothing", **_summarise_scores(ablated), "mean steps": steps}
 
 
 def _draw_meshes(seeds: range) -> Iterator[tuple[str, WideMesh]]:
@@ -154,11 +148,11 @@ def _judge_links(
 
 
 def _score_meshes(
-    meshes: Sequence[WideMesh], version: int, tolerance: float = DEFAULT_TOLERANCE_DEGREES
+    meshes: Sequence[WideMesh], tolerance: float = DEFAULT_TOLERANCE_DEGREES
 ) -> list[_Score]:
     scores = []
     for mesh in meshes:
-        found = find_frames(mesh.pairs, mesh.rotations, None, tolerance, arithmetic=version)
+        found = find_frames(mesh.pairs, mesh.rotations, None, tolerance)
         score = mesh.score_frames(found.frames, found.granted & found.backed)
         count = count_frames(found, mesh.truth, mesh.honest)
         right = (count.framed - count.wrong) / count.honest
@@ -166,19 +160,12 @@ def _score_meshes(
     return scores
 
 
-def _compare_scores(older: Sequence[_Score], newer: Sequence[_Score]) -> Row:
-    """Return the columns for the same meshes in both arithmetics."""
-    old_off, old_right, old_errors, _ = np.transpose(older)
-    new_off, new_right, new_errors, _ = np.transpose(newer)
-    is_compared = (old_off == new_off) & (old_errors * new_errors > 0)
-    if not old_off[is_compared].all():  # a run that is off would outweigh all others
-        is_compared &= old_off == 0
-    old_squares, new_squares = np.square([old_errors, new_errors]) @ is_compared
+def _summarise_scores(scores: Sequence[_Score]) -> Row:
+    """Return a row's columns. The RMSE leaves out the runs that are off, which would dominate."""
+    errors = np.array([score.error for score in scores if score.error and not score.is_off])
     return {
-        "runs": len(older),
-        "4: runs off": int(old_off.sum()),
-        "5: runs off": int(new_off.sum()),
-        "4: right frames, %": f"{100 * old_right.mean():.2f}",
-        "5: right frames, %": f"{100 * new_right.mean():.2f}",
-        "error, 4 = 1": f"{math.sqrt(new_squares / old_squares):.3f}",
+        "runs": len(scores),
+        "runs off": sum(score.is_off for score in scores),
+        "right frames, %": f"{100 * np.mean([score.right for score in scores]):.2f}",
+        "RMSE, °": compute_rms(errors) if len(errors) else "–",
     }

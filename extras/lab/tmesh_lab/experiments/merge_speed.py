@@ -69,7 +69,7 @@ def measure_merges(sizes: Sequence[int] = SIZES) -> Iterator[Row]:
 
 def write_payments(place: Path, transfers: int) -> Path:
     """Make a swarm of four teams in `place`, and return a node's folder with so many transfers."""
-    rules = SectionRules(teams=_TEAMS, ledger=True, arithmetic=5)
+    rules = SectionRules(teams=_TEAMS, ledger=2)
     homes = [Home(folder) for folder in testnet.folders(place, 4 * len(_TEAMS), 7000, rules=rules)]
     roster = SwarmRoster(homes[0].swarm.geneses)
     owner = homes[-1].signer
