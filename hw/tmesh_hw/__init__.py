@@ -16,5 +16,3 @@ The other packages are:
 
 The units for poses are in `tmesh_robots.hw`, and the older designs in `tmesh_legacy.hw`.
 """
-
-import tmesh  # noqa: F401 (it serves the old names of this package, too)

@@ -1,1 +1,1 @@
-"""All that exists only for programs and data of earlier releases; see docs/older/upgrading.md."""
+"""The older engines: their gateware, models and drivers. See docs/older/designs.md."""

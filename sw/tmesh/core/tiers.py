@@ -1,4 +1,4 @@
-"""Tells the present designs from older ones, and warns once if a default is not the present one.
+"""Tells the present designs from older ones, and warns once of an older engine or a fallback.
 
 Python prints these warnings on standard error, unless the program has set up logging.
 """
@@ -12,11 +12,10 @@ from tmesh.support.errors import NotSupported
 
 Tier = Literal["present", "application", "older"]
 
-#: The present engine that fits the smaller board, and the newest arithmetic.
+#: The present engine that fits the smaller board, and the newest version of an engine's commands.
 PRESENT_CONFIG = "ulx3s-25f-tensor"
 PRESENT_ARITHMETIC = 5
 
-OLDER_FRAMES = "these frames have the older arithmetic 4"
 
 #: The arithmetic of poses. Those of the tensor engines follow it.
 _POSE_ARITHMETIC = 3
@@ -51,22 +50,14 @@ def describe_older_design(config: CoreConfig, device: str = "") -> str:
         return ""
     for name, known in CONFIGS.items():
         if vars(known) | {"arithmetic": config.arithmetic} == vars(config):
-            return f"the older engine {name!r}, in arithmetic {config.arithmetic}"
-    return f"an older engine, in arithmetic {config.arithmetic}"
+            return f"the older engine {name!r}"
+    return "an older engine"
 
 
 def log_older_design(config: CoreConfig, device: str) -> None:
     """Log a warning if a device has an older design, once for each design and process."""
     if design := describe_older_design(config, device):
-        _log_once(
-            f"this is {design}. For the present one, use tmesh.open_core() in place of "
-            f"open_device, and give a fusion or a swarm the arithmetic {PRESENT_ARITHMETIC}"
-        )
-
-
-def log_older_frames() -> None:
-    """Log a warning, once for each process, that a default has chosen arithmetic 4 for frames."""
-    _log_once(f"{OLDER_FRAMES}. For the present one, give the arithmetic {PRESENT_ARITHMETIC}")
+        _log_once(f"this is {design}. For the present one, call tmesh.open_core()")
 
 
 def log_fallback(device: str, cause: str) -> None:

@@ -16,7 +16,6 @@ OWNERS: dict[str, Owner] = {
     "tmesh_lab.experiments.trails": "application",
     "tmesh_lab.experiments.poses": "application",
     "tmesh_legacy": "legacy",
-    "tmesh_lab.legacy": "legacy",
 }
 
 

@@ -8,7 +8,7 @@ import math
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray, round_shift, series
+from tmesh.core.numeric import IntArray, round_shift, series
 
 BITS = 30
 ONE = 1 << BITS
@@ -82,8 +82,3 @@ def to_overlap(angle: int) -> int:
     if angle >= series.HALF_TURN:
         return 0
     return series.cos(series.to_radians(angle) // 2) >> (series.BITS - 2 * BITS)
-
-
-def are_within(a: IntArray, b: IntArray, angle: int) -> BoolArray:
-    """Tell which rotations (..., 4) lie at most `angle` hundredths of a degree apart."""
-    return np.abs(dot(a, b)) >= to_overlap(angle)

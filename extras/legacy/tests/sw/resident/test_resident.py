@@ -23,7 +23,6 @@ from tmesh_hw.engine import Engine, component
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ice40
-from tmesh_legacy.rounds.agent import Work, evaluate
 
 pytestmark = [
     pytest.mark.long_cases(
@@ -477,21 +476,6 @@ def test_audits_leave_the_resident_states(device: Device) -> None:
     own, heard = opinions(np.random.default_rng(8), 10, 3)
     device.audit(own, heard, own)
     assert np.array_equal(device.read(), before)
-
-
-def test_the_agents_integer_function_gives_the_bits_of_the_devices(device: Device) -> None:
-    """The reference, which has no integers, comes within its error bound."""
-    exact = device.info.arithmetic != "float64"
-    own, heard = opinions(np.random.default_rng(9), 60, 6)
-    f = device.config.f
-    for order, call in ((1, {"kappa": 1}), (4, {"kappa": 4}), (0, {"amplify": "interfere"})):
-        works = [
-            Work(int(z * 2**f), tuple(int(x * 2**f) for x in some if not np.isnan(x)), order)
-            for z, some in zip(own.tolist(), heard, strict=True)
-        ]
-        z = device.advance(own, heard, **call)  # type: ignore[arg-type]
-        off = np.abs(z * 2**f - evaluate(works, f))
-        assert np.max(off) <= (0 if exact else 8)
 
 
 def test_advance_and_audit_refuse_bad_arguments(device: Device) -> None:

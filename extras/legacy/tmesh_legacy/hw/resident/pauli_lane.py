@@ -1,8 +1,7 @@
 """The lane: a pipeline that combines two Bloch vectors into a new one in each cycle."""
 
-import functools
-from collections.abc import Callable, Iterable
-from typing import Any, ParamSpec, TypeVar
+from collections.abc import Iterable
+from typing import Any
 
 import numpy as np
 from amaranth import C, Cat, Module, Mux, Signal, Value, signed
@@ -11,28 +10,11 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.support.deprecation import warn_deprecated
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.numbers import clip, round_shift
 from tmesh_hw.numbers.pipeline import Pipeline
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 from tmesh_legacy.resident import pauli
-
-P = ParamSpec("P")
-T = TypeVar("T")
-
-
-def _accept_far(function: Callable[P, T]) -> Callable[P, T]:
-    """Let `function` also take `far`, the deprecated name of its argument `long_wires`."""
-
-    @functools.wraps(function)
-    def call(*arguments: P.args, **options: P.kwargs) -> T:
-        if "far" in options:
-            warn_deprecated("the argument `far` of PauliLane", "use `long_wires`")
-            options["long_wires"] = options.pop("far")
-        return function(*arguments, **options)
-
-    return call
 
 
 class PauliLane(wiring.Component):
@@ -67,7 +49,6 @@ class PauliLane(wiring.Component):
     #: Copies of the `load` register, which enables all coefficients.
     COPIES = 24
 
-    @_accept_far
     def __init__(self, *, f: int, long_wires: bool = False) -> None:
         self.f, self.long_wires = check_fraction(f, pauli.SLACK), long_wires
         vector = data.ArrayLayout(signed(f + 2), 3)
@@ -89,14 +70,7 @@ class PauliLane(wiring.Component):
         """The cycles from the input of two Bloch vectors to the output of the combined vector."""
         return self.latency_of(self.long_wires)
 
-    @functools.cached_property
-    def far(self) -> bool:
-        """The deprecated name of `long_wires`."""
-        warn_deprecated("PauliLane.far", "use `long_wires`")
-        return self.long_wires
-
     @staticmethod
-    @_accept_far
     def latency_of(long_wires: bool) -> int:
         """Return a lane's latency in cycles, from a pair of Bloch vectors to their result.
 

@@ -1,2 +1,0 @@
-# Shows type checkers an old path, which tmesh.support.old_paths serves at run time.
-from tmesh_robots.sim.engine_cycles import *
