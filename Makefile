@@ -25,7 +25,7 @@ help:
 # Runs two targets on two cores. Under `make -j`, they share its jobs instead.
 SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
-GOSSIP := $(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
+GOSSIP := $(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
 
 run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a ledger across a split (2 min)
 	$(TMESH) run transaction --picture build/transaction.svg --json build/transaction.json
@@ -33,7 +33,7 @@ run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then
 	$(TMESH) run ledger --picture build/payments.svg --json build/payments.json
 	@printf '\nTwo runs on frames now write build/gossip.txt and build/teams.txt.\n'
 	@$(GOSSIP) > build/gossip.txt
-	@$(TMESH) run teams --arithmetic 5 --picture build/run.svg --json build/run.json --certificates build/teams > build/teams.txt
+	@$(TMESH) run teams --picture build/run.svg --json build/run.json --certificates build/teams > build/teams.txt
 
 gossip: $(VENV)/.run ## five agents that agree on their frames
 	$(GOSSIP)
@@ -54,11 +54,9 @@ bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail (35 min), 
 bitstream-%: fpga
 	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
-# ARGS has further options. Without BLOCK or CONFIG, the notice names a command of make, since
-# `tmesh` may not be on the PATH.
-verilog: $(VENV)/.run ## Verilog with AXI ports, of a BLOCK=tensor-mac or an engine, CONFIG=ecpix5-tensor
-	@$(if $(BLOCK)$(CONFIG)$(ARGS),,echo "tmesh: this is the older engine 'default'. For the tensor engine, run: make verilog CONFIG=ecpix5-tensor" >&2)
-	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG),$(if $(ARGS),,--config default))) $(ARGS)
+# ARGS has further options.
+verilog: $(VENV)/.run ## Verilog with AXI ports, of the tensor engine, a BLOCK=tensor-mac, or another CONFIG=ulx3s-25f-tensor
+	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
 # It needs OpenROAD and PDK_ROOT. ARGS replaces the options, as in ARGS="--margins --rule-check".
 layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier (10 min), or of a BLOCK=tensor-partial-trace; see docs/asic.md
@@ -137,7 +135,7 @@ check: lint test docs slow ## lint, test, docs and slow
 COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version $(OLDEST) --generate-hashes \
   --no-emit-index-url --no-emit-find-links --no-header --no-annotate
 # Every other package of `make test` needs wheels, since its source may need tools that users lack.
-FROM_SOURCE := cobs,liteiclink,pysyncobj
+FROM_SOURCE := cobs,liteiclink
 lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml
 	printf 'pip\nuv\n' | $(COMPILE) - -o requirements/uv.lock
 	$(COMPILE) pyproject.toml --extra dev -o requirements/dev.lock
@@ -149,7 +147,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 
 ##@ Check further, outside CI
 
-long: setup ## further cases, formats, vendors and boards, the numerics and slow tests of poses, and legacy code
+long: setup ## further cases, formats, vendors and boards, the numerics and slow tests of poses, and the older engines
 	$(PYTEST) -m long
 
 # SEED draws the changes. ONLY="consensus tensor queue" names packages and blocks. Fails if under FLOOR % are noticed.
@@ -194,30 +192,3 @@ lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml
 
 tables: setup ## measure the manual's tables again, for hours; ONLY=area for some
 	$(RUN) $(BIN)/python docs/tables.py $(ONLY)
-
-# Targets of earlier releases, which `make help` leaves out.
-
-# These forward to `tmesh`: `make growth ARGS="--seed 1"` is `tmesh measure growth --seed 1`.
-REPORTS := accuracy area arena asic bench claims convergence doctor exclusions exports growth hops link live oracles \
-  outage overload protocols reality scale start swarms ties vectors votes
-.PHONY: $(REPORTS)
-$(REPORTS): setup
-	$(TMESH) $@ $(ARGS)
-
-figures: setup fpga
-	PYTHONHASHSEED=0 $(TMESH) measure boards $(BOARD) $(if $(SEEDS),--seeds $(SEEDS)) $(ARGS)
-
-timing: setup fpga
-	$(TMESH) measure timing $(if $(DESIGN),--only "$(DESIGN)") $(if $(SEEDS),--seeds $(SEEDS)) \
-	  $(if $(MISSING),--missing) $(ARGS)
-
-# Agents of *rounds* under SCHEDULES adversarial schedules.
-SCHEDULES ?= 20000
-schedules: setup
-	$(RUN) $(BIN)/python extras/legacy/tests/sw/rounds/agent/schedules.py $(SCHEDULES)
-
-# Every schedule of four agents of *rounds* for ROUNDS rounds in which at most LATE messages are late.
-ROUNDS ?= 3
-LATE ?= 1
-exploration: setup
-	$(RUN) $(BIN)/python extras/legacy/tests/sw/rounds/agent/exploration.py $(ROUNDS) $(LATE)
