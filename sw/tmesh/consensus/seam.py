@@ -2,7 +2,7 @@
 
 The host is a network node or the simulator. An agent has no clock, socket, disk or device. Each of
 its methods instead returns *effects*: requests such as to send bytes, which the host carries out in
-order. This module has the effects that the two consensus protocols, *sections* and *rounds*, share.
+order. This module has the effects that all agents share.
 """
 
 import dataclasses

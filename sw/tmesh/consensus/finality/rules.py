@@ -13,15 +13,21 @@ The proof uses four rules that every honest agent follows:
 1. It attests at most once in an epoch. So an epoch has at most one lock.
 2. It votes only in its current epoch, and commits only to the outcome that is locked there.
 3. It never returns to an earlier epoch. If it sees a lock of a later epoch, it moves there.
-4. Once it has committed, it attests only the outcome of the latest lock that it knows.
+4. Once it has committed, it attests another outcome only if it has seen a later lock of that one.
+   This is Tendermint's locking rule.
 
 Suppose that epoch e′ is the first from e on with a lock of another outcome, w. The one lock of e is
 for v, so e′ > e. The first quorum to attest w in e′ shares an honest agent with the quorum that
 committed in e.
 
-That agent attested w after its commit, and before the lock of e′ existed. So the latest lock that
+That agent attested w after its commit, and before the lock of e′ existed. So each later lock that
 it knew was from one of the epochs e to e′ − 1. All locks of those epochs are for v, so rule 4
 forbade it to attest w, a contradiction.
+
+An agent attests only the outcome in a `Collapsed` message. In epoch 1, that is the result of its
+own fusion, and in each later epoch the value of that epoch's proposer. An honest proposer thus
+brings all honest agents to one value. If they attested their latest lock unasked, a liar could keep
+them apart for ever, by completing each lock in private and revealing it late.
 """
 
 import dataclasses
@@ -46,7 +52,7 @@ class Act(enum.IntEnum):
     """The type of a vote: enter an epoch, attest an outcome, or commit to it."""
 
     ENTER = 0  # I am in this epoch; the outcome is 0
-    ATTEST = 1  # I have collapsed to this outcome
+    ATTEST = 1  # I accept this outcome
     COMMIT = 2  # I have seen it locked
 
 
@@ -90,7 +96,7 @@ class Heard:
 
 @dataclasses.dataclass(frozen=True)
 class Collapsed:
-    """Input to the voting rules: the agent's own opinion settled on `outcome` in `epoch`."""
+    """Input to the voting rules: the agent's fusion or the proposer gave `outcome` in `epoch`."""
 
     epoch: int
     outcome: int
@@ -122,17 +128,9 @@ class Start:
 
 @dataclasses.dataclass(frozen=True)
 class Begin:
-    """Notice from the voting rules to their caller that a new `epoch` begins.
-
-    `outcomes` lists every outcome that the agent knows to have been locked. Once the agent has
-    committed, it lists only the outcome of the latest lock.
-
-    In *rounds*, the agent opens the epoch with opinions that fully favour the listed outcome, if
-    there is exactly one. Otherwise it opens with its own evidence.
-    """
+    """Notice from the voting rules to their caller that a new `epoch` begins."""
 
     epoch: int
-    outcomes: tuple[int, ...]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -196,7 +194,8 @@ def quorum(agents: int, faults: int) -> int:
 class Rules:
     """The voting rules of agent `me`, as a pure state machine.
 
-    `agents` is the bitmask of the agents that vote. At most `faults` of them may be Byzantine.
+    `agents` is the bitmask of the agents that vote. At most `faults` of them may be Byzantine. An
+    outcome is the digest of a value, read as an integer.
     """
 
     me: int
@@ -240,10 +239,7 @@ class Rules:
         return self._trimmed(self._follow(state, replies)), tuple(replies)
 
     def begin(self) -> tuple[State, tuple[Reply, ...]]:
-        """Return a new agent's voting state in epoch 1, and requests and notices for the caller.
-
-        The first request asks the caller to sign the agent's vote to enter that epoch.
-        """
+        """Return a new agent's voting state in epoch 1, and the replies for the caller."""
         return self.resume(())
 
     def resume(self, own: Iterable[Vote]) -> tuple[State, tuple[Reply, ...]]:
@@ -275,7 +271,7 @@ class Rules:
         """
         while state.final is None:
             before = state
-            for rule in (self._finish, self._advance, self._commit, self._keep, self._clock):
+            for rule in (self._finish, self._divide, self._advance, self._commit, self._clock):
                 state = rule(state, replies)
                 if state is not before:
                     break
@@ -289,6 +285,12 @@ class Rules:
             if vote.act == Act.COMMIT and signers.bit_count() >= self.quorum:
                 replies.append(Final(vote))
                 return dataclasses.replace(state, final=vote)
+        return state
+
+    def _divide(self, state: State, replies: list[Reply]) -> State:
+        """Enter epoch 2 if the attestations of epoch 1 are too split to reach a quorum."""
+        if state.epoch == 1 and self._is_divided(state):
+            return self._enter(state, 2, replies)
         return state
 
     def _advance(self, state: State, replies: list[Reply]) -> State:
@@ -317,17 +319,6 @@ class Rules:
                     return dataclasses.replace(state, bound=lock)
         return state
 
-    def _keep(self, state: State, replies: list[Reply]) -> State:
-        """Make an agent that has committed to an outcome attest it again in each new epoch.
-
-        If the agent has seen locks from epochs after its commit, it attests the outcome of the
-        latest lock instead. The documentation calls this rule *Keep*.
-        """
-        held = self._held(state)
-        if held is None or self._signed(state, Act.ATTEST, state.epoch):
-            return state
-        return self._sign(state, Vote(Act.ATTEST, state.epoch, held), replies)
-
     def _clock(self, state: State, replies: list[Reply]) -> State:
         """Ask the caller to start the current epoch's timeout, once enough agents have reached it.
 
@@ -345,18 +336,26 @@ class Rules:
     def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
         if epoch != state.epoch or self._signed(state, Act.ATTEST, epoch):
             return False
-        return self._held(state) in (None, outcome)
+        return self._is_free_for(state, outcome)
 
-    def _held(self, state: State) -> int | None:
-        """Return the only outcome that the agent may attest, or None if it has never committed.
+    def _is_free_for(self, state: State, outcome: int) -> bool:
+        """Return whether Tendermint's locking rule lets the agent attest `outcome`.
 
-        This is the outcome of the agent's last commit. If the agent has seen locks from later
-        epochs, it is the outcome of the latest lock instead.
+        It does if the agent has never committed, or if its last commit was to `outcome`. It also
+        does if the agent has seen a lock of `outcome` from an epoch after that commit.
         """
-        if state.bound is None:
-            return None
-        later = [lock for lock in state.locks if lock.epoch > state.bound.epoch]
-        return max(later, default=state.bound, key=lambda lock: lock.epoch).outcome
+        bound = state.bound
+        if bound is None or bound.outcome == outcome:
+            return True
+        return any(lock.outcome == outcome and lock.epoch > bound.epoch for lock in state.locks)
+
+    def _is_divided(self, state: State) -> bool:
+        silent, largest = self.agents, 0
+        for vote, signers in state.tallies:
+            if vote.act == Act.ATTEST and vote.epoch == 1:
+                silent &= ~signers
+                largest = max(largest, signers.bit_count())
+        return largest + silent.bit_count() < self.quorum
 
     def _locked(self, state: State) -> Iterator[Vote]:
         for vote, signers in state.tallies:
@@ -374,7 +373,9 @@ class Rules:
 
     def _signed(self, state: State, act: Act, epoch: int) -> bool:
         """Return whether this agent has signed a vote of `act` in `epoch`."""
-        return any(
+        # All agents begin in epoch 1, so its entry needs no signature. Its clock then starts with
+        # n − f attestations, however long the collapse took.
+        return (act, epoch) == (Act.ENTER, 1) or any(
             vote.act == act and vote.epoch == epoch and signers >> self.me & 1
             for vote, signers in state.tallies
         )
@@ -383,9 +384,7 @@ class Rules:
         state = dataclasses.replace(state, epoch=epoch, timed=False)
         if not self._signed(state, Act.ENTER, epoch):
             state = self._sign(state, Vote(Act.ENTER, epoch, 0), replies)
-        held = self._held(state)
-        locked = {lock.outcome for lock in state.locks} if held is None else {held}
-        replies.append(Begin(epoch, tuple(sorted(locked))))
+        replies.append(Begin(epoch))
         return state
 
     def _sign(self, state: State, vote: Vote, replies: list[Reply]) -> State:

@@ -20,8 +20,8 @@ from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.station import Station
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
-from tmesh.core.config import ARITHMETICS
 from tmesh.fusion import Value, check_report, encode_evidence
+from tmesh.fusion.arithmetic import ARITHMETIC
 from tmesh.fusion.kinds import AgentEvidence, Evidence
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
@@ -108,8 +108,8 @@ class SectionAgent:
     ) -> None:
         rules = genesis.sections
         if rules is None:
-            raise InvalidInput("genesis: its swarm runs rounds, not sections")
-        if rules.arithmetic not in ARITHMETICS:
+            raise InvalidInput("genesis: it has no rules of sections")
+        if rules.arithmetic > ARITHMETIC:
             raise NotSupported(f"genesis: this release lacks arithmetic {rules.arithmetic}")
         self.genesis, self.me, self.refused = genesis, signer.author, 0
         self.certificates: dict[bytes, SlotCertificate] = {}

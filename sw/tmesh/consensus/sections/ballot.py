@@ -4,7 +4,6 @@ import functools
 import operator
 from collections.abc import Iterable, Sequence
 
-from tmesh.consensus.finality.proposal_rules import ProposalRules
 from tmesh.consensus.finality.rules import (
     Act,
     Begin,
@@ -14,6 +13,7 @@ from tmesh.consensus.finality.rules import (
     Heard,
     Message,
     Reply,
+    Rules,
     Sign,
     State,
     Vote,
@@ -40,7 +40,7 @@ class Ballot:
 
     def __init__(self, scope: SlotScope) -> None:
         self._scope = scope
-        self._rules = ProposalRules(scope.me, *scope.deciders)
+        self._rules = Rules(scope.me, *scope.deciders)
         #: The bitmask of each vote's signers, their single signatures, and any summed quorum.
         self._signers: dict[Vote, int] = {}
         self._signatures: dict[Vote, dict[int, bytes]] = {}

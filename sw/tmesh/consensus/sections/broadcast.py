@@ -56,9 +56,6 @@ LINGER_TURNS, LONGEST_LINGER = 8, 128
 #: a lock this many times less often than others.
 DROPPED_ORDERS, DROPPER_RARITY = 3, 8
 
-#: The topics of exhibits, for which the frames of earlier releases have no room.
-_NEWER_TOPICS = 3
-
 
 class BroadcastRelay(BaseRelay):
     """Relays one slot's items by radio broadcasts, which all neighbours in range hear."""
@@ -71,7 +68,7 @@ class BroadcastRelay(BaseRelay):
         self._neighbours: dict[int, Neighbour] = {}
         self._limit = BURST_FRAMES * self._station.frame_bytes // ITEM_BYTES
         # A liar can list each item in another topic, and the order must still fit a valid frame.
-        limit = min(self._limit, count_topics(len(scope.agent.genesis.keys)) - _NEWER_TOPICS)
+        limit = min(self._limit, count_topics(len(scope.agent.genesis.keys)))
         self._orders = Orders(self._pool, self._neighbours, limit)
         self._quick = QuickTurns(
             scope, self._neighbours, limit, self._send_quickly, self._take_ordered

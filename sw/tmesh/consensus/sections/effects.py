@@ -29,8 +29,6 @@ class Collapse:
     faults: int
     #: The option of `collapse` by which a stream tracks. A slot stands alone.
     checkpoint: bytes | None = None
-    #: No agent sets this. Hosts that were written for release 0.5.0 pass it to `collapse`.
-    audit: bool = False
 
 
 @dataclasses.dataclass(frozen=True)

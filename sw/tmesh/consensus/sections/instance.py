@@ -10,10 +10,9 @@ from tmesh.consensus.sections.base_relay import BaseRelay
 from tmesh.consensus.sections.broadcast import BroadcastRelay
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.consensus.sections.effects import Collapse, Provisional
-from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, Topic, measure_item
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, Topic
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.proposal import (
-    WHOLE_BYTES,
     Listing,
     Proposal,
     decode_proposal,
@@ -26,7 +25,6 @@ from tmesh.consensus.sections.relay import Relay
 from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
-from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.fusion import Value
 from tmesh.fusion.value import make_provisional
 from tmesh.support.errors import InvalidInput
@@ -288,21 +286,10 @@ class Instance:
     def _propose(self, epoch: int) -> None:
         # Proposals are too large to journal, so the agent may have signed one before it resumed.
         if self._resumed_epoch < epoch == self.ballot.state.epoch:
-            items = self.section.items
-            proposal = self.ballot.best or (Listing.of_section(items) if self._lists else items)
+            proposal = self.ballot.best or Listing.of_section(self.section.items)
             body = encode_proposal(proposal)
             self.scope.sign_item(Topic(Form.PROPOSAL, epoch), body, durable=False)
             self._exhibit_section(epoch)
-
-    @property
-    def _lists(self) -> bool:
-        """Whether sections are proposed by their hashes.
-
-        Without that rule, a swarm may have agents of earlier releases. It then uses hashes only for
-        a section that is too long to reach them anyway.
-        """
-        sizes = map(measure_item, self.section.items)
-        return self.scope.agent.rules.hashed_proposals or sum(sizes) > WHOLE_BYTES
 
     def _find_proposal(self, epoch: int) -> Proposal | None:
         if epoch not in self._proposals:
@@ -334,16 +321,8 @@ class Instance:
             if proposal.slot != scope.slot or proposal.epoch > epoch:
                 raise InvalidInput("proposal: its lock is of another slot or a later epoch")
             proposal.verify_quorum(scope.agent.genesis)
-        elif isinstance(proposal, Listing):
-            if proposal.authors & ~scope.deciders.members:
-                raise InvalidInput("proposal: an author is none of the slot's deciders")
-            if not self._lists:
-                return  # it comes again once the long openings have arrived
-        else:
-            for entry in proposal:
-                if entry != scope.pool.get(entry.topic, entry.author):
-                    scope.check_item(entry)
-            self.gather(proposal)
+        elif proposal.authors & ~scope.deciders.members:
+            raise InvalidInput("proposal: an author is none of the slot's deciders")
         scope.pool.add(item)
         self._exhibit_section(epoch)
 
@@ -356,16 +335,14 @@ class Instance:
         """
         if self._judged_epoch == epoch or (proposal := self._find_proposal(epoch)) is None:
             return
-        if isinstance(proposal, Listing):
-            exhibits = Topic(Form.EXHIBIT, epoch)
-            if self.scope.pool.authors.get(exhibits) != proposal.authors:
-                return
-            proposal = [unwrap_exhibit(item) for item in self.scope.pool.select(exhibits)]
         if isinstance(proposal, SlotCertificate):
             self._judged_epoch = epoch
             self.ballot.adopt(proposal)
             self.ballot.attest(epoch, proposal.verdict)
-        elif closed_with := self.section.closed_with:
+            return
+        exhibits, closed_with = Topic(Form.EXHIBIT, epoch), self.section.closed_with
+        if closed_with and self.scope.pool.authors.get(exhibits) == proposal.authors:
             self._judged_epoch = epoch
-            if not closed_with & ~bitmap(entry.author for entry in proposal):
-                self._attest_section(epoch, proposal)
+            if not closed_with & ~proposal.authors:
+                items = [unwrap_exhibit(item) for item in self.scope.pool.select(exhibits)]
+                self._attest_section(epoch, items)

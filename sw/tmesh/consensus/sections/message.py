@@ -16,7 +16,7 @@ from tmesh.consensus.wire.bitmasks import packed, unpacked
 from tmesh.consensus.wire.encoding import NUMBERS, array, loaded, number, octets, shown
 from tmesh.support.errors import InvalidInput
 
-#: First in a message, and different from the start of any message of *rounds*.
+#: First in a message: the version of its format.
 TAG = "s1"
 
 #: The most bytes of a message that an agent reads. A host may allow fewer.

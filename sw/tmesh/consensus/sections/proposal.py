@@ -3,7 +3,7 @@
 If epoch 1 ends without a certificate, each later epoch has one proposer. It sends a lock or its
 section, so that all agents can attest the same value.
 
-A section can be longer than a message, so a proposal may list only the hashes of its items. Each
+A section can be longer than a message, so a proposal lists only the hashes of its items. Each
 agent *exhibits* the listed items that it holds: it copies them into a topic of that epoch. The
 relays then bring an agent exactly the missing ones, even if it has another opening of their author.
 """
@@ -27,17 +27,11 @@ from tmesh.consensus.sections.items import (
     Item,
     Topic,
     hash_body,
-    pack_items,
-    unpack_items,
 )
-from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, count_fields
+from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES
 from tmesh.consensus.wire.bitmasks import bitmap, bits, packed, unpacked
 from tmesh.consensus.wire.encoding import array, loaded, octets
-from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.support.errors import InvalidInput
-
-#: The most bytes of a section that a proposal holds whole. It then fits a message between nodes.
-WHOLE_BYTES = 1_000_000
 
 
 class Listing(NamedTuple):
@@ -60,8 +54,8 @@ class Listing(NamedTuple):
         return self.hashes.startswith(hash_body(exhibit.body), start)
 
 
-#: A lock, or a section as its items or their hashes.
-Proposal = SlotCertificate | Listing | Sequence[Item]
+#: A lock, or a section by its hashes.
+Proposal = SlotCertificate | Listing
 
 
 def wrap_exhibit(item: Item, epoch: int) -> Item:
@@ -99,9 +93,7 @@ def encode_proposal(proposal: Proposal) -> bytes:
     """Encode a proposal as the body of a signed item."""
     if isinstance(proposal, SlotCertificate):
         return cbor2.dumps(proposal.encoded)
-    if isinstance(proposal, Listing):
-        return cbor2.dumps([packed(proposal.authors), proposal.hashes])
-    return cbor2.dumps(pack_items(proposal))
+    return cbor2.dumps([packed(proposal.authors), proposal.hashes])
 
 
 def decode_proposal(body: bytes, genesis: Genesis | None = None) -> Proposal:
@@ -110,20 +102,14 @@ def decode_proposal(body: bytes, genesis: Genesis | None = None) -> Proposal:
     Raises `InvalidInput` if `body` is malformed or not in the canonical encoding. Pass the
     `genesis` for an untrusted body, to bound the work.
     """
-    agents = MAX_AGENTS if genesis is None else len(genesis.keys)
-    fields = loaded(body, MAX_MESSAGE_BYTES, count_fields(agents))
+    fields = loaded(body, MAX_MESSAGE_BYTES, fields=3)
     proposal: Proposal
     if isinstance(fields, bytes):
         proposal = SlotCertificate.decode(fields, genesis)
-    elif isinstance(fields, list) and fields and isinstance(fields[0], bytes):
+    else:
         mask, hashes = array("proposal", fields, 2)
         listed = unpacked("authors", mask)
         proposal = Listing(listed, octets("hashes", hashes, DIGEST_BYTES * listed.bit_count()))
-    else:
-        proposal = unpack_items(fields)
-        authors = {item.author for item in proposal if item.topic in (OPENINGS, PROOFS)}
-        if len(authors) < len(proposal):
-            raise InvalidInput("proposal: a section has one opening or proof for each author")
     if encode_proposal(proposal) != body:  # honest agents would relay any padding
         raise InvalidInput("proposal: the encoding is not canonical")
     return proposal

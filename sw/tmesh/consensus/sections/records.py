@@ -15,7 +15,7 @@ from tmesh.support.errors import InvalidInput
 class Content(enum.IntEnum):
     """The type code of an entry in an agent's journal.
 
-    The codes start at 16, because the older protocol, *rounds*, uses the lower ones.
+    The codes start at 16, because stored journals of *rounds* use the lower ones.
     """
 
     BELIEF = 16  # a report, to sign once another agent opens the slot
@@ -29,8 +29,7 @@ class Content(enum.IntEnum):
 class JournalEntry(NamedTuple):
     """One record in an agent's crash-recovery journal: a type code, a slot and a body.
 
-    Its encoding begins with the type code and the slot's id. Journal records of the older protocol,
-    *rounds*, begin the same way.
+    Its encoding begins with the type code and the slot's id.
     """
 
     content: Content

@@ -51,12 +51,7 @@ def build_suffix(genesis: Genesis) -> bytes:
 
 
 def list_teams(genesis: Genesis) -> tuple[Team, ...]:
-    """Return the teams of a round. A swarm without teams acts as one, whose prefix is empty.
-
-    Raises `InvalidInput` for a swarm of the protocol *rounds*.
-    """
-    if genesis.sections is None:
-        raise InvalidInput("swarm: it runs the older protocol rounds, which certifies no frames")
+    """Return the teams of a round. A swarm without teams acts as one, whose prefix is empty."""
     if genesis.teams:
         return genesis.teams
     everyone = tuple(range(len(genesis.keys)))
