@@ -64,7 +64,7 @@ class Member(Settings):
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Serialise the card without its unset fields, so that older releases can still read it."""
+        """Serialise the card without its unset fields."""
         return {key: value for key, value in serialise(self).items() if value is not None}
 
     def with_vote_key(self, secret: bytes) -> Self:

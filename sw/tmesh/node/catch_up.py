@@ -4,8 +4,7 @@ Two nodes compare the ids of their final decisions (`tmesh.consensus.wire.reconc
 asks for the certificates that it lacks. A message is the CBOR array of its version, its kind and a
 body.
 
-Transactions are compared separately. A node of 0.10.0 or before cannot read them. If it knew their
-ids, it would ask for them for ever, and they would crowd other certificates out of its requests.
+Transactions are compared in a second exchange, which a node that holds any invites.
 """
 
 import enum
@@ -28,7 +27,7 @@ WANTED, BYTES = 512, 1 << 18
 
 
 class MessageKind(enum.IntEnum):
-    """The types of message. Those of an agent of *rounds* share their link, with other numbers."""
+    """The types of message."""
 
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions

@@ -10,9 +10,9 @@ class Directory:
     These are the present members, and former members whose seals may still be needed. `public` is
     this node's public key; `InvalidInput` is raised if it belongs to neither group.
 
-    Station numbers follow the order in which nodes joined. In the protocol *sections*, these
-    numbers and the links' encryption keys stay the same when members change. A node that missed a
-    change can therefore still be reached and told of it.
+    Station numbers follow the order in which nodes joined. These numbers and the links' encryption
+    keys stay the same when members change. A node that missed a change can therefore still be
+    reached and told of it.
     """
 
     def __init__(self, swarm: Swarm, public: bytes) -> None:

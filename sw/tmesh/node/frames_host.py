@@ -1,4 +1,4 @@
-"""The host of a member of *sections*, with its rounds of frames."""
+"""The host of a member, with its rounds of frames."""
 
 import asyncio
 

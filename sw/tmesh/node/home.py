@@ -1,6 +1,7 @@
 """The folder of a node: its secret key, its card, its settings, the swarm file and its journal."""
 
 import dataclasses
+import errno
 import os
 import secrets
 from functools import cached_property
@@ -9,7 +10,7 @@ from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 
-from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.keys import KEY_BYTES
 from tmesh.core.config import core_config
@@ -21,6 +22,7 @@ from tmesh.node.layout import SWARM as SWARM
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import check_reachable, checked_address, split_address
 from tmesh.node.network.channel import ChannelModel
+from tmesh.node.storage.journal import Journal
 from tmesh.support.errors import FileError, InvalidInput
 from tmesh.support.files import named, read_at_most, replacing, sync_folder, write_text
 from tmesh.support.settings import Settings, read_toml, within
@@ -60,7 +62,7 @@ class NodeSettings(Settings):
     other nodes in the local network."""
     multicast: Annotated[str, Field(pattern=r"^[^\x00/]{0,64}$")] = ""
     """Network interface, such as `wlan0`, on which the node broadcasts to all neighbours at once.
-    All nodes of a swarm must set it, or none. Only the protocol *sections* uses it."""
+    All nodes of a swarm must set it, or none."""
     metrics: Annotated[str, AfterValidator(lambda text: text and checked_address(text))] = ""
     """`HOST:PORT` at which the node serves its metrics to Prometheus. By default it serves none."""
     channel: SerializeAsAny[ChannelModel] | None = None
@@ -175,6 +177,12 @@ class Home:
         return swarm
 
     @property
+    def rules(self) -> SectionRules:
+        """The swarm's rules. A folder of *rounds* has them once it has migrated."""
+        assert self.swarm.sections is not None
+        return self.swarm.sections
+
+    @property
     def journal(self) -> Path:
         """The path of the journal, which holds all that the node signed in the present genesis."""
         return self.find_journal(self.swarm.genesis)
@@ -182,6 +190,17 @@ class Home:
     def find_journal(self, genesis: Genesis) -> Path:
         """Return the path of the journal of a genesis."""
         return self.folder / f"{genesis.id.hex()[:16]}.journal"
+
+    def open_journal(self, path: Path) -> Journal:
+        """Open and lock one of the folder's journals. Raises `FileError` if a node holds it."""
+        try:
+            return Journal(path)
+        except FileError as error:
+            if error.errno != errno.EAGAIN:
+                raise
+            raise FileError(
+                f"{self.folder}: a node runs here already, and holds the journal"
+            ) from None
 
     @property
     def archive(self) -> Path:
@@ -191,7 +210,7 @@ class Home:
     def find_archive(self, genesis: Genesis) -> Path:
         """Return the path of the file that stores the certificates decided under `genesis`.
 
-        With the protocol *sections*, the swarm keeps one such file across all changes of members.
+        A swarm keeps one such file across all changes of members. *Rounds* had one for each.
         """
         if genesis.sections is not None:
             genesis = next(first for first in self.swarm.geneses if first.sections is not None)
@@ -205,13 +224,6 @@ class Home:
     def find_ledger(self, first: Genesis) -> Path:
         """Return the path of that file for the swarm whose `first` genesis is given."""
         return self.find_journal(first).with_suffix(".ledger")
-
-    @property
-    def proposal(self) -> Swarm | None:
-        """The swarm that this node's user approved to replace the present one, or None."""
-        path = self.folder / NEXT
-        proposal = Swarm.load(path) if path.exists() else None
-        return proposal if proposal and proposal.genesis.previous == self.swarm.genesis.id else None
 
     @cached_property
     def signer(self) -> Signer:

@@ -47,10 +47,10 @@ from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
-from tmesh.node.host import FOREIGN_LABELS, list_labels, warn_of_case
+from tmesh.node.host import Host
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.labels import FOREIGN_LABELS, list_labels, warn_of_case
 from tmesh.node.members import Swarm
-from tmesh.node.mesh_host import MeshHost
 from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES, Broadcaster
 from tmesh.node.network.envelope import Subject
 from tmesh.node.network.multicast import Multicast
@@ -76,17 +76,14 @@ DEVICE_PATIENCE = 30.0
 _Statement = Callable[[Slot, Evidence | None], list[SectionEffect]]
 
 
-class SectionsHost(MeshHost):
+class SectionsHost(Host):
     """Runs an agent of the protocol *sections* on a node that has not left its swarm."""
 
     agent: SectionAgent
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
-        assert self.swarm.sections is not None
-        self._collapser = Collapser(
-            self.swarm.sections, self.accelerator, self._run, stack, len(self.swarm.members)
-        )
+        self._collapser = Collapser(home.rules, self.accelerator, self._run, stack)
         self._lane = CollapseQueue(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
@@ -119,6 +116,7 @@ class SectionsHost(MeshHost):
     # Calls
 
     def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
+        """Store evidence for all decisions about a resource; see `tmesh.Node.believe`."""
         self._encode_evidence(evidence)
         if kernels := self._collapser.find_missing(name_kind(evidence)):
             kernels.start()
@@ -128,6 +126,7 @@ class SectionsHost(MeshHost):
                 self.act([asked])
 
     def answer(self, slot: Slot, evidence: Evidence | None) -> bool:
+        """Submit evidence for a slot. Return False if it is too late to count."""
         self._encode_evidence(evidence)
         self._participation.note_spelling(slot, evidence)
         if self.archive.is_final(slot):
@@ -139,6 +138,7 @@ class SectionsHost(MeshHost):
         return Late(slot) not in effects and not is_passed_over
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
+        """Submit evidence for a slot, and wait for its certificate; see `tmesh.Node.decide`."""
         labels, report = list_labels(evidence), self._encode_evidence(evidence)
         self._participation.note_spelling(slot, evidence)
         has_opened = False
@@ -160,6 +160,7 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(certificate, verdict=verdict, late=is_late, warnings=warnings)
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
+        """Decide the next unspent number of a resource; see `tmesh.Node.decide`."""
         if not is_repeatable(evidence):
             raise InvalidInput(
                 'number: a transaction needs a fixed one, since "next" could commit two rivals'
@@ -169,6 +170,7 @@ class SectionsHost(MeshHost):
         return await self._numbers.decide_next(resource, report, decide)
 
     async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
+        """Return a slot's certificate, or else the fusion of its evidence so far."""
         with self._news.subscribe(slot) as news:
             while slot in self._delayed:
                 await news.get()
@@ -184,6 +186,7 @@ class SectionsHost(MeshHost):
         return certificate
 
     async def amend(self, proposal: Swarm) -> Certificate:
+        """Approve new members and wait for the change; see `tmesh.Node.amend`."""
         self._membership.successors.approve(proposal)
         self._run(self._advance_membership)
         certificate = await self.wait_final(self._membership.reserved_slot)
@@ -192,6 +195,7 @@ class SectionsHost(MeshHost):
         return certificate
 
     def stream_inquiries(self) -> AsyncGenerator[Inquiry, None]:
+        """Yield the slots that wait for this node's evidence, now or later."""
         return self._inquiries.stream(self._list_inquiries())
 
     def _list_inquiries(self) -> Iterator[Inquiry]:
@@ -206,7 +210,6 @@ class SectionsHost(MeshHost):
                 {
                     "decision": instance.scope.slot.name,
                     "epoch": instance.ballot.state.epoch,
-                    "round": 0,
                     "openings": instance.section.covered.bit_count(),
                     "witnesses": instance.section.witnesses.bit_count(),
                 }

@@ -23,11 +23,7 @@ RELAYED_ROUNDS = 4
 
 
 class TeamsHost(FramesHost):
-    """Adds the relay of all teams' certificates to a node of *sections*.
-
-    The relays' notices travel as messages of the catch-up. Earlier releases refuse them there,
-    whereas they would answer an unknown subject with their whole swarm file.
-    """
+    """Adds the relay of all teams' certificates to a node, as messages of the catch-up."""
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)

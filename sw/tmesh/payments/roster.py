@@ -13,9 +13,7 @@ from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.payments.routes import RouteMap
 from tmesh.support.errors import InvalidCertificate, NotSupported
 
-NO_LEDGER = (
-    "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger-version 2` proposes one"
-)
+NO_LEDGER = "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger` proposes one"
 
 
 class SwarmRoster:

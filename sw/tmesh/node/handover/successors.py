@@ -10,7 +10,7 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import array, loaded, number, octets
-from tmesh.core.config import ARITHMETICS
+from tmesh.fusion.arithmetic import ARITHMETIC
 from tmesh.node.home import SUCCESSORS, Home, write_nested
 from tmesh.node.members import Swarm, check_sendable
 from tmesh.node.network.parts import LARGEST
@@ -34,12 +34,12 @@ _CERTIFICATE_BYTES, _SIGNER_BYTES = 1024, 130
 def check_runnable(proposal: Swarm) -> None:
     """Check that the nodes could run a proposed swarm, before they switch to it irreversibly.
 
-    Raises `NotSupported` if the proposal needs a version of the core's arithmetic that this release
-    lacks. Raises `InvalidInput` if the proposal, as JSON, is too large for a message between nodes.
+    Raises `NotSupported` if this release lacks the proposal's protocol or arithmetic. Raises
+    `InvalidInput` if the proposal, as JSON, is too large for a message between nodes.
     """
     if proposal.sections is None:
-        return
-    if proposal.sections.arithmetic not in ARITHMETICS:
+        raise NotSupported("swarm: this release lacks the protocol rounds")
+    if proposal.sections.arithmetic > ARITHMETIC:
         raise NotSupported(f"swarm: this release lacks arithmetic {proposal.sections.arithmetic}")
     check_sendable(text := proposal.model_dump_json().encode())
     size, signers = len(text), len(proposal.earlier[-1].keys)

@@ -75,8 +75,13 @@ class LedgerService:
         ports: LedgerPorts,
         surroundings: Surroundings,
     ) -> None:
-        assert home.swarm.sections is not None
-        self._rules = home.swarm.sections
+        self._rules = home.rules
+        if self._rules.ledger_version == 1:
+            log.warning(
+                "this ledger has version 1, in which one liar can abort any lease; to raise it, "
+                "run `tmesh genesis --replaces swarm.json --ledger --output next.json`, and then "
+                "`tmesh node amend FOLDER next.json` on each member"
+            )
         #: The seconds after which a call stops to expect a block.
         self.patience = _PATIENCE_DELTAS * self._rules.delta
         self._ports = ports

@@ -1,18 +1,17 @@
-"""The header of messages between nodes of *sections*: a type, and the sender's genesis number."""
+"""The header of messages between nodes: a type, and the sender's genesis number."""
 
 import enum
 import struct
 from typing import NamedTuple
+
+from tmesh.support.errors import InvalidInput
 
 _HEAD = struct.Struct(">BH")
 HEAD_BYTES = _HEAD.size
 
 
 class Subject(enum.IntEnum):
-    """The type of a message between nodes of the protocol *sections*, sent as its first byte.
-
-    Messages of *rounds* start with a higher byte, so the two protocols cannot be confused.
-    """
+    """The type of a message between nodes, sent as its first byte."""
 
     GOSSIP = 1  # of the agent
     CATCH_UP = 2  # of `tmesh.node.catch_up`
@@ -45,12 +44,8 @@ class Envelope(NamedTuple):
 
     @classmethod
     def decode(cls, message: bytes) -> "Envelope":
-        """Split a received message into its type, the sender's genesis number and its body.
-
-        Messages of the protocol *rounds* have no such header. Any message without one becomes the
-        body as a whole, with the placeholder type 0 and genesis number −1.
-        """
+        """Split a received message. Raises `InvalidInput` if it has no header of a known type."""
         if len(message) < _HEAD.size or message[0] not in _SUBJECTS:
-            return cls(0, -1, message)
+            raise InvalidInput("message: its type is unknown")
         subject, generation = _HEAD.unpack_from(message)
         return cls(subject, generation, message[_HEAD.size :])

@@ -28,7 +28,7 @@ def mark_weak_links(entries: Sequence[Entry], weak: int) -> list[Entry]:
     """Add a second, expired entry for each direct neighbour in the bitmask `weak`.
 
     `Reach.merge` takes a member's freshest entry as its sign of life, but its last entry for the
-    sender's list of neighbours. Earlier releases do so too, and thus understand the mark.
+    sender's list of neighbours.
     """
     marks = [
         (agent, EXPIRED, 0) for agent, _, relays in entries if weak >> agent & 1 and not relays

@@ -51,16 +51,6 @@ _Result = TypeVar("_Result")
 Reader = Callable[[int, bytes], None]
 
 
-class NodeTransport(Protocol):
-    """Carries messages of up to 4 MiB between agents.
-
-    Messages may be lost, delayed or duplicated, but their sender is authenticated.
-    """
-
-    def send(self, to: int, message: bytes) -> None:
-        """Send a message to the agent `to`, without blocking."""
-
-
 #: A callback that takes datagrams, each with its source address.
 Receiver = Callable[[Iterable[tuple[bytes, Address]]], None]
 

@@ -26,7 +26,7 @@ _SALT, _DIGEST = 16, 8
 _START = len(MAGIC) + _SALT + _DIGEST
 _HEAD = 4 + _DIGEST
 
-#: No record is longer, so a length beyond it is damage. A fraud proof has up to half of it.
+#: No record is longer, so a length beyond it is damage.
 LARGEST = 1 << 21
 
 
