@@ -10,6 +10,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.cli import main
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
+from tmesh_lab.experiments import frame_peers, lie_tables
 from tmesh_lab.experiments.meshes import measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
@@ -56,5 +57,6 @@ def test_least_squares_spreads_the_gap_of_a_ring_evenly() -> None:
 
 def test_a_missing_gtsam_gets_an_install_hint(monkeypatch: pytest.MonkeyPatch, capsys) -> None:
     monkeypatch.setitem(sys.modules, "gtsam", None)
+    monkeypatch.setattr(lie_tables, "list_peers", lambda _: {"GTSAM": frame_peers.plan_gtsam})
     assert main(["measure", "fusion", "--gtsam"]) != 0
     assert "[gtsam]'" in capsys.readouterr().err

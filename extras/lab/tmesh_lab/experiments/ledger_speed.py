@@ -275,7 +275,7 @@ class _Bench:
         checkout: Path | None = None,
     ) -> Iterator[_Swarm]:
         """Run four nodes, from a `checkout` or else from this release."""
-        rules = SectionRules(witnesses=2, hashed_proposals=True, ledger=2 if has_ledger else False)
+        rules = SectionRules.draft(witnesses=2, ledger=has_ledger)
         environment = dict(self._environment)
         if checkout is not None:
             tops = "sw", "extras/robots", "extras/legacy"

@@ -18,6 +18,7 @@ from tmesh.fusion import KINDS, Value
 from tmesh.fusion.blocks.agenda import Agenda
 from tmesh.fusion.blocks.header import BlockHeader, Tip
 from tmesh.fusion.blocks.kind import LedgerBlock
+from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.node import testnet
 from tmesh.node.home import Home
@@ -40,6 +41,7 @@ _CROSSING_PERIOD = 10
 
 _COMMITS = Topic(Form.COMMIT, 1)
 _FUNDS = 1 << 40
+_VERSION = 2
 
 
 def measure_merges(sizes: Sequence[int] = SIZES) -> Iterator[Row]:
@@ -69,7 +71,7 @@ def measure_merges(sizes: Sequence[int] = SIZES) -> Iterator[Row]:
 
 def write_payments(place: Path, transfers: int) -> Path:
     """Make a swarm of four teams in `place`, and return a node's folder with so many transfers."""
-    rules = SectionRules(teams=_TEAMS, ledger=2)
+    rules = SectionRules.draft(teams=_TEAMS, ledger=True)
     homes = [Home(folder) for folder in testnet.folders(place, 4 * len(_TEAMS), 7000, rules=rules)]
     roster = SwarmRoster(homes[0].swarm.geneses)
     owner = homes[-1].signer
@@ -112,8 +114,10 @@ class _Chain:
     def add_block(self, count: int) -> SlotCertificate:
         """Commit the waiting agenda, and list `count` new transfers."""
         listed = Agenda(tuple(map(self._sign_transfer, range(count))))
-        header = BlockHeader(self._tip, (COMMIT,) * self._tip.size, listed.root, count)
-        value = Value.from_answer(KINDS["block"], LedgerBlock(header, listed), backed=True)
+        verdicts = (COMMIT,) * self._tip.size
+        header = BlockHeader(self._tip, verdicts, listed.root, count, version=_VERSION)
+        kind = KINDS[VERSIONS[_VERSION].kind]
+        value = Value.from_answer(kind, LedgerBlock(header, listed), backed=True)
         slot = name_slot(self._team, self._tip.height)
         votes = (sign_item(voter, slot, _COMMITS, value.digest) for voter in self._voters)
         signatures = {vote.author: vote.signature for vote in votes}
@@ -122,7 +126,9 @@ class _Chain:
             coin = Transfer.decode(entry.body).list_coins()[0]
             receipts = []
             if coin.output.team != self._team:
-                receipts.append(Receipt.build(certificate, self.agenda, place).encoded)
+                receipts.append(
+                    Receipt.build(certificate, self.agenda, place, generation=0).encoded
+                )
             self._inboxes[coin.output.team].append((coin, receipts))
         self._tip = Tip(self._tip.height + 1, value.digest, listed.root, count)
         self.agenda = listed

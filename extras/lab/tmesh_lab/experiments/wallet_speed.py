@@ -33,7 +33,7 @@ async def _compare_wallets(place: Path, sizes: tuple[int, int]) -> list[Row]:
     async with contextlib.AsyncExitStack() as stack:
         wallets = []
         for size, port in zip(sizes, live.PORTS, strict=False):
-            (folder,) = testnet.folders(place / str(port), 1, port, ledger_version=2)
+            (folder,) = testnet.folders(place / str(port), 1, port, ledger=True)
             node = await stack.enter_async_context(Node(folder))
             await _fill_wallet(node.ledger, size)
             wallets.append(await _list_calls(node.ledger, size))
