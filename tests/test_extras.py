@@ -38,7 +38,6 @@ print(sources_digest())
         ("emitted kernels", "tmesh/support/machine_code.py"),
         ("emitted kernels", "tmesh_robots/relax/tuned/rows.py"),
         ("campaigns", "tmesh_robots/poses/trails/pipeline.py"),
-        ("campaigns", "tmesh_legacy/rounds/voter.py"),
         ("campaigns", "tmesh_lab/protocols/snow.py"),
     ],
 )

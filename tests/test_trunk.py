@@ -85,13 +85,13 @@ def test_the_tensor_benches_pass(trunk, name):
 
 
 @pytest.mark.slow
-def test_real_nodes_in_the_present_arithmetic_decide(trunk):
+def test_real_nodes_decide(trunk):
     program = f"""
 import asyncio, logging, tmesh
 from tmesh.cli import main
 logging.basicConfig()
 main("node init robot --address 127.0.0.1:{find_free_port()}".split())
-main("genesis robot/member.json --arithmetic 5 --output robot/swarm.json".split())
+main("genesis robot/member.json --output robot/swarm.json".split())
 async def decide():
     async with tmesh.Node("robot") as node:
         print((await node.decide("pad", {{"east": 1.0}})).value)
@@ -109,11 +109,6 @@ def test_a_mission_fails_in_one_line(trunk):
     (line,) = (line for line in done.stderr.splitlines() if not line.startswith("make"))
     assert done.returncode != 0
     assert "lacks the application folders" in line
-
-
-def test_the_old_paths_of_a_deleted_extra_are_plainly_missing(trunk):
-    program = "import tmesh; assert not any(hasattr(tmesh, name) for name in ('poses', 'legacy'))"
-    subprocess.run([sys.executable, "-c", program], env=build_environment(trunk), check=True)
 
 
 def test_the_names_in_scenarios_are_those_of_the_applications_tables():

@@ -133,14 +133,11 @@ PACKAGES = {
             "tmesh/node/testnet.py",
         ),
     ),
-    "agent": Package("tmesh_legacy/rounds/agent/*", ("extras/legacy/tests/sw/rounds/agent",)),
     "resident": Package(
         "tmesh_legacy/resident/*",
         ("extras/legacy/tests/sw/resident",),
         skipped=("verilat", "netlist", "model_and_core"),
     ),
-    "ledger": Package("tmesh_legacy/ledger/*", ("extras/legacy/tests/sw/ledger",)),
-    "sheaf": Package("tmesh_legacy/sheaf/*", ("extras/legacy/tests/sw/test_sheaf.py",)),
 }
 
 #: Everything that a command may name: the packages, and some of their folders with their tests.

@@ -26,7 +26,6 @@ _CONDITIONS = {
     "consensus": _FITTED,
     "storage": _FITTED,
     "trails": "**optimistic**: includes a test that notices any change of bits",
-    **dict.fromkeys(("agent", "ledger", "sheaf"), "legacy code"),
 }
 
 

@@ -87,7 +87,7 @@ def test_a_word_selects_benches() -> None:
         "kronecker",
         "entrywise_kronecker",
     }
-    assert runner.select_benches("row_mac") == [("row_residual", 14, 1)]
+    assert runner.select_benches("row_residual") == [("row_residual", 14, 1)]
     assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
     assert BENCHES[0][0] == "tensor_engine"
 

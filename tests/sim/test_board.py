@@ -27,16 +27,23 @@ from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders
 from tmesh.support.errors import EngineError
-from tmesh_legacy.rounds.rules import RULES
 from tmesh_sim import bad_wire
 from tmesh_sim.board import SimulatedBoard
 
 pytestmark = pytest.mark.slow
 
+TENSOR = "ulx3s-25f-tensor"
+
 
 @pytest.fixture(scope="module")
 def board() -> Iterator[SimulatedBoard]:
     with SimulatedBoard() as simulated:
+        yield simulated
+
+
+@pytest.fixture(scope="module")
+def tensor_board() -> Iterator[SimulatedBoard]:
+    with SimulatedBoard(TENSOR) as simulated:
         yield simulated
 
 
@@ -85,17 +92,21 @@ def test_resident_states_are_those_of_the_model(
 
 
 @pytest.mark.long
-def test_a_swarm_ends_with_the_states_of_the_model(device: SerialDevice) -> None:
-    scenario = tmesh.Scenario(agents=6, topology={"kind": "complete"})
-    with tmesh.open_device("model", "board") as model:
-        on_board, on_model = (tmesh.run(scenario, chosen) for chosen in (device, model))
-    np.testing.assert_array_equal(on_board.opinions, on_model.opinions)
-    assert on_board.outcomes.tolist() == on_model.outcomes.tolist()
+def test_a_swarm_certifies_the_value_of_the_model(tensor_board: SimulatedBoard) -> None:
+    scenario = tmesh.Scenario(
+        agents=6, topology={"kind": "complete"}, question={"kind": "direction"}
+    )
+    with tmesh.open_device(f"serial:{tensor_board.path}", timeout=PATIENCE) as device:
+        on_board = tmesh.run(scenario, device)
+        assert not device.fallbacks
+    on_model = tmesh.run(scenario.varied(device="model"))
+    assert on_board.decided == on_model.decided == 1
+    assert on_board.answers[0].certificate.verdict == on_model.answers[0].certificate.verdict
 
 
 def test_a_bad_line_changes_no_result() -> None:
     """Bits, bytes and deliveries spoiled at 10⁻³, on the line itself; the states stay on the board,
-    so a command that is lost or comes twice shows. `tmesh link --engine` does
+    so a command that is lost or comes twice shows. `tmesh check link --engine` does
     more."""
     with contextlib.closing(SimulatedBoard()) as simulated:
         carried = bad_wire.compute(simulated.core, payload=3_000, rate=1e-3, seed=3)
@@ -182,13 +193,10 @@ def test_another_board_is_said(board: SimulatedBoard) -> None:
         tmesh.open_device(f"serial:{board.path}", "narrow")
 
 
-CYCLES = ("cycles", "stalls", "cycles_of_updates", "cycles_of_audits")
-
-
 def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """`tmesh board`, and a swarm on it that ends as on the model."""
     path, scenario = tmp_path / "board.json", tmp_path / "swarm.toml"
-    scenario.write_text('agents = 6\nconfig = "board"\ntopology = {kind = "complete"}\n')
+    scenario.write_text('agents = 6\nquestion.kind = "transaction"\ntopology.kind = "complete"\n')
     command = [str(Path(sys.executable).with_name("tmesh")), "board", "--json", str(path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
@@ -208,45 +216,45 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
         assert process.wait(PATIENCE) == 0
     on_board, on_model = results
     assert json.loads(path.read_text())["device"] == device == on_board.pop("device")
-    cycles = [on_board.pop(key) for key in CYCLES]
-    assert min(cycles) > 0
-    assert cycles[1] < cycles[0]  # some cycles took an opinion
-    for key in ("device", *CYCLES):
+    assert json.loads(path.read_text())["config"] == TENSOR
+    assert on_board.pop("cycles") > 0
+    for key in "device", "cycles":
         on_model.pop(key)
     assert on_board == on_model
-    assert main(["run", "--device", device, "--config", "board"]) == 2
+    assert main(["run", "--device", device]) == 2
     os.close(port)
-    notice, error = capsys.readouterr().err.splitlines()
-    assert notice.endswith("tmesh run transaction")
+    (error,) = capsys.readouterr().err.splitlines()
     assert error.startswith(f"tmesh: {device}: could not open port")
 
 
 @pytest.mark.long
 def test_an_agent_on_a_board_decides_with_agents_on_the_model(
-    board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tensor_board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They have rounds to compute, and audit each other's. A wrong bit would exclude somebody."""
+    """The board fuses a direction in each slot, and leaves nothing to its host."""
     monkeypatch.setattr("tmesh.node.accelerator.TIMEOUT", PATIENCE)
-    swarm = folders(tmp_path, 4, 17_500, rules=RULES.model_copy(update={"early": False}))
+    swarm = folders(tmp_path, 4, 17_500)
     members = Swarm.load(swarm[0] / SWARM)
     settings = swarm[2] / SETTINGS
     text = settings.read_text(encoding="utf-8")
-    line = f'device = "serial:{board.path}"\nconfig = "board"'
+    line = f'device = "serial:{tensor_board.path}"\nconfig = "{TENSOR}"'
     settings.write_text(text.replace('device = "model"', line), encoding="utf-8")
 
     async def work() -> None:
         async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
             nodes = [await stack.enter_async_context(tmesh.Node(folder)) for folder in swarm]
+            evidence = [tmesh.Direction([0, 3, 4])] * 4
             for number in range(3):
-                evidence = {"east": 0.7, "west": 0.3}
-                certificate = await nodes[number].decide("pad", evidence, number)
-                for node in nodes:
-                    found = await node.final(certificate.decision)
-                    members.verify(found)
-                    assert found.label == "east"
+                calls = (
+                    node.decide("wind", own, number)
+                    for node, own in zip(nodes, evidence, strict=True)
+                )
+                for certificate in await asyncio.gather(*calls):
+                    members.verify(certificate)
+                    np.testing.assert_allclose(certificate.value, [0, 0.6, 0.8], atol=1e-3)
             assert [node.status()["excluded"] for node in nodes] == [[]] * 4
             status = nodes[2].status()
-            assert status["device_jobs"] > 3
+            assert status["device_jobs"] >= 3
             assert not any(status["fallbacks"].values())
 
     run_patiently(work())

@@ -14,9 +14,7 @@ from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write
 from tmesh_hw.ip.design import FILES, Design
-from tmesh_hw.ip.pace import OPINIONS, SQUARINGS
 from tmesh_hw.ip.registers import REGISTERS
-from tmesh_legacy.rounds.rules import SwarmRules
 from tmesh_sim.exports import PACKED
 from tmesh_sim.toolchain import verilator_environment
 
@@ -166,11 +164,6 @@ def test_short_beats_slow_a_block_down(text: str, clocks: int) -> None:
     """Ten packets of two words each, and one of three words."""
     design = Design("some", text, "", [], 1e8, packets=Packets(block(text), 32))
     assert f"begins an operation every {clocks} clocks on average" in FILES["md"](design)
-
-
-def test_the_pace_of_an_auditor_is_for_the_default_rules() -> None:
-    rules = {name: field.default for name, field in SwarmRules.model_fields.items()}
-    assert (rules["k"] + 1, rules["kappa"]) == (OPINIONS, 1 << SQUARINGS)
 
 
 def test_the_same_blocks_are_exported() -> None:

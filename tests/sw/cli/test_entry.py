@@ -13,8 +13,8 @@ import pytest
 
 from tmesh.cli import main
 from tmesh.cli.entry import BAD_INPUT, BUG, CLOSED, INTERRUPTED, Interrupted, guarded
+from tmesh.simulation.campaigns import Campaign
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.legacy.experiments.arena import Arena
 
 TMESH = str(Path(sys.executable).with_name("tmesh"))
 
@@ -91,8 +91,7 @@ def test_a_command_goes_on_when_its_output_cannot_be_written(
     assert done == [True]
 
 
-ARGUMENTS = "--agents 20 --topology complete --seeds 1"
-ARENA = ["arena", *ARGUMENTS.split()]
+COMPARISON = ["protocols", "--agents=20", "--seeds=1", "--only=PBFT"]
 
 
 @pytest.fixture
@@ -108,13 +107,13 @@ def test_results_are_written_whatever_becomes_of_the_output(
     output: str, tmp_path: Path, environment: dict[str, str]
 ) -> None:
     path = tmp_path / "rows.json"
-    arena = "arena --agents 10 --topology complete --seeds 1 --adversary mute"
-    command = [TMESH, *arena.split(), "--json", str(path)]
+    command = [TMESH, *COMPARISON, "--adversary=mute", "--json", str(path)]
     if output == "latin-1":
         environment["PYTHONIOENCODING"] = output
     target = {"closed": " >&-", "full": " >/dev/full"}.get(output, "")
     done = subprocess.run(
         ["sh", "-c", f'exec "$@"{target}', "sh", *command],
+        cwd=tmp_path,
         env=environment,
         capture_output=True,
         text=True,
@@ -125,38 +124,37 @@ def test_results_are_written_whatever_becomes_of_the_output(
 
 
 @pytest.mark.long
-def test_an_interrupted_arena_keeps_its_runs_and_goes_on(
+def test_an_interrupted_comparison_keeps_its_runs_and_resumes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The same command measures only what is missing: a planted value stays in its row."""
-    path, runs = tmp_path / "rows.json", tmp_path / "runs"
-    command = [*ARENA, "--json", str(path), "--runs", str(runs)]
-    command += ["--adversary", "mute", "--adversary", "flip"]
-    measure = Arena.measure
+    monkeypatch.chdir(tmp_path)
+    runs = Path("build/protocols.jsonl")
+    command = [*COMPARISON, "--adversary=none|stubborn|mute", "--json=rows.json"]
+    measure = Campaign.measure
 
     def interrupt(run: object) -> None:
         raise KeyboardInterrupt
 
-    def interrupted(arena: Arena, done: Callable[[object], object]) -> None:
-        measure(arena, interrupt)
+    def interrupted(campaign: Campaign, done: Callable[[object], object]) -> None:
+        measure(campaign, interrupt)
 
     with monkeypatch.context() as patched:
-        patched.setattr(Arena, "measure", interrupted)
+        patched.setattr(Campaign, "measure", interrupted)
         assert main(command) == INTERRUPTED
     said = capsys.readouterr().err
-    ended = len(json.loads(path.read_text()))  # 2 if both processes ended at the same time
-    assert ended in (1, 2)
-    assert f"missing runs: {3 - ended}; the others are in {runs}, and the same command cont" in said
+    assert f"finished runs are in {runs}, and the same command continues" in said
     assert said.count("\n") == 1
     first, *others = runs.read_text().splitlines()
+    assert len(others) < 2  # 1 if both processes ended at the same time
     kept = json.loads(first)
-    kept["result"]["generations"] = 99
+    kept["result"]["depth"] = 99
     runs.write_text("".join(line + "\n" for line in [json.dumps(kept), *others]))
     for _ in range(2):
         assert main(command) == 0
-        rows = json.loads(path.read_text())
-        assert [row["adversary"] for row in rows] == ["none", "mute", "flip"]
-        assert [row["generations"] for row in rows].count(99) == 1
+        rows = json.loads(Path("rows.json").read_text())
+        assert [row["adversary"] for row in rows] == ["none", "stubborn", "mute"]
+        assert [row["medians"]["depth"] for row in rows].count(99) == 1
     assert runs.read_text().count("\n") == 3
 
 
@@ -166,7 +164,7 @@ def test_ctrl_c_reaches_the_command_line(
     def interrupted(seed: int) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("tmesh_legacy.rounds.swarm.linear.linear", interrupted)
+    monkeypatch.setattr("tmesh_lab.experiments.linear.linear", interrupted)
     assert main(["run", "--linear"]) == INTERRUPTED
     assert capsys.readouterr().err.count("\n") == 1
 

@@ -8,7 +8,6 @@ import pytest
 from typer.main import get_command
 
 from tmesh.cli import app, main
-from tmesh.cli.lab import HIDDEN
 
 
 def test_the_help_fits_a_terminal_of_24_lines(capsys):
@@ -58,19 +57,26 @@ def test_a_bare_group_lists_its_commands_uncut(group, capsys):
     assert "..." not in commands
 
 
-@pytest.mark.parametrize(("group", "name"), [("measure", "area"), ("check", "sim")])
-def test_a_command_has_the_same_options_without_its_group(group, name, capsys):
-    main([group, name, "--help"])
-    grouped = capsys.readouterr().out
-    main([name, "--help"])
-    assert capsys.readouterr().out == grouped.replace(f" {group} {name}", f" {name}") != grouped
+def test_the_help_describes_twelve_commands_and_names_all_others_in_one_line(capsys):
+    main(["--help"])
+    text = capsys.readouterr().out.partition("Commands:\n")[2]
+    described = re.findall(r"(?m)^  (\w+)  ", text)
+    (others,) = re.findall(r"(?m)^Other commands: (.*)\.$", text)
+    assert " ".join(described) == (
+        "run fuse testnet genesis node ledger verify verilog bitstream layout board doctor"
+    )
+    assert others == "campaign, glue, journal, protocols, measure, check, ros"
+    assert {*described, *others.split(", ")} == set(get_command(app).commands)
 
 
-@pytest.mark.parametrize("group", HIDDEN)
-def test_commands_for_legacy_code_are_unlisted_but_keep_their_help(group, capsys):
+@pytest.mark.parametrize("group", ["node", "ledger", "journal", "measure", "check"])
+def test_a_group_lists_all_its_commands(group, capsys):
     main([group, "--help"])
-    listing = capsys.readouterr().out
-    assert [name for name in HIDDEN[group] if f"\n  {name} " in listing] == []
-    for name in HIDDEN[group]:
-        assert main([group, name, "--help"]) == 0
-        assert f"{group} {name} [OPTIONS]" in capsys.readouterr().out
+    listed = re.findall(r"(?m)^  ([\w-]+)  ", capsys.readouterr().out.partition("Commands:")[2])
+    assert set(listed) == set(get_command(app).commands[group].commands)
+
+
+@pytest.mark.parametrize("command", ["run", "fuse", "testnet", "genesis"])
+def test_no_help_offers_a_choice_of_methods_or_ledgers(command, capsys):
+    assert main([command, "--help"]) == 0
+    assert not re.search("--arithmetic|--ledger-version", capsys.readouterr().out)

@@ -1,4 +1,4 @@
-"""`tmesh verilog` keeps its default, and points to the tensor engine."""
+"""`tmesh verilog` exports the tensor engine by default, and names an older one."""
 
 from pathlib import Path
 
@@ -11,7 +11,8 @@ from tmesh_hw.ip import package
 @pytest.mark.parametrize(
     ("options", "config", "hints"),
     [
-        ([], "default", 1),
+        ([], "ecpix5-tensor", 0),
+        (["--config", "default"], "default", 1),
         (["--config", "narrow"], "narrow", 1),
         (["--config", "ulx3s-25f-tensor"], "ulx3s-25f-tensor", 0),
     ],
@@ -25,7 +26,7 @@ def test_only_the_export_of_an_older_engine_points_to_the_tensor_engine(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """The hint goes to standard error, since scripts read the paths from standard output."""
-    # A real export of `default` is slow, and tests/hw/ip checks the exports.
+    # A real export is slow, and tests/hw/ip checks the exports.
     monkeypatch.setattr(package, "write", lambda chosen, folder, _, part: [folder / f"{chosen}.v"])
     assert main(["verilog", "--folder", str(tmp_path), *options]) == 0
     printed = capsys.readouterr()

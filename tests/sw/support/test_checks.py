@@ -1,6 +1,5 @@
 """Numbers and arrays at the border of every public call that is not a device's."""
 
-import dataclasses
 import json
 from array import array
 from collections import deque
@@ -22,52 +21,25 @@ from tmesh.core.tensor.golden import bounds, cordic, fixed, jacobi, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import checks
-from tmesh_legacy.monogamy import concurrence, residual_tangle, support
+from tmesh_lab.experiments.linear import linear
 from tmesh_legacy.resident import floats, levels, schedule
-from tmesh_legacy.rounds.model.course import decide
-from tmesh_legacy.rounds.swarm.linear import linear
-from tmesh_legacy.sheaf import CellularSheaf, Incidence
 
 RHO = np.array([[0.75, 0.125 - 0.25j], [0.125 + 0.25j, 0.25]])
 JOINT = np.kron(RHO, RHO)
 R = np.array([[0, 0, 0.5], [0.25, 0, 0]])
-EDGES, TRIANGLES = np.array([[0, 1], [1, 2], [0, 2]]), np.array([[0, 1, 2]])
-X = np.array([[0.0, 0.1, 0.2], [0.1, 0, 0], [0.3, 0, 0.1]])
-MAPS = np.zeros((3, 2, 3, 3)) + np.eye(3)
-PSI = np.eye(8)[:2] * (0.6 + 0.8j)
-
-
-def graph() -> CellularSheaf:
-    return CellularSheaf.on_graph(3, EDGES)
-
+EDGES = np.array([[0, 1], [1, 2], [0, 2]])
 
 #: Functions of one array: the argument's name, its kind, a good value.
 ARRAYS: list[tuple[str, str, Any, Callable[[Any], object]]] = [
     ("rho", "complex", RHO, tmesh.bloch),
     ("r", "real", R, tmesh.density),
-    ("edges", "pairs", EDGES, lambda x: CellularSheaf.on_graph(3, x)),
-    ("maps", "real", MAPS, lambda x: CellularSheaf.on_graph(3, EDGES, maps=x)),
-    ("triangles", "pairs", TRIANGLES, lambda x: CellularSheaf.on_complex(3, EDGES, x)),
-    ("hyperedges", "indices", np.array([0, 2]), lambda x: CellularSheaf.on_hyperedges(3, [x])),
-    ("frames", "real", MAPS[:, 0], lambda x: CellularSheaf.on_hyperedges(3, [[0, 2]], frames=x)),
-    ("nodes", "indices", np.array([1, 0]), lambda x: graph().without(x)),
-    ("x", "real", X, lambda x: graph().residuals(x)),
-    ("x", "real", X, lambda x: graph().filtration(x)),
-    ("x", "real", X, lambda x: graph().localise(x, 0.1, 1)),
-    ("b", "real", X, lambda x: graph().obstruction(x)),
-    ("b", "real", X, lambda x: graph().explain(x)),
-    ("weights", "real", np.ones(3), lambda x: graph().consistency_radius(X, x)),
-    ("psi", "complex", PSI, residual_tangle),
-    ("rho", "complex", JOINT, lambda x: concurrence(tmesh.open_device("reference"), x)),
-    ("authors", "indices", np.array([0, 2]), lambda x: support(x, [0, 1], 3, 2)),
-    ("outcomes", "indices", np.array([0, 1]), lambda x: support([0, 1], x, 3, 2)),
     ("pairs", "pairs", EDGES, lambda x: schedule.bundles(x, True, 3, 2, 4)),
     ("members", "indices", EDGES, lambda x: levels.levels(x, False, 3)),
 ]
 
 
-#: Exceptions: the default of some arguments is None, and events may have any number of members.
-FINE = {("maps", "none"), ("frames", "none"), ("weights", "none"), ("members", "no entries")}
+#: An exception: events may have any number of members.
+FINE = {("members", "no entries")}
 
 
 @pytest.mark.parametrize("number", range(len(ARRAYS)))
@@ -100,86 +72,6 @@ def finite_or_refused(argument: str, call: Callable[[], object]) -> None:
     assert named
     if isinstance(result, np.ndarray | float):
         assert np.all(np.isfinite(result))
-
-
-@settings(max_examples=20)
-@given(st.integers(-1000, 900), st.integers(0, 10**6))
-def test_sheaves_measure_any_scale(exponent: int, seed: int) -> None:
-    """Residuals and obstructions scale with their cochain: no square overflows or vanishes."""
-    rng = np.random.default_rng(seed)
-    x, b = rng.normal(size=(2, 3, 3))
-    sheaf, scale = graph(), 2.0**exponent
-    for call, value in ((sheaf.residuals, x), (sheaf.explain, b), (sheaf.filtration, x)):
-        if call == sheaf.filtration and abs(exponent) > 10:
-            continue  # its radii are differences from 1
-        np.testing.assert_allclose(call(value * scale), call(value) * scale, rtol=1e-6)
-    norm, rest = sheaf.obstruction(b * scale)
-    np.testing.assert_allclose(norm / scale, np.linalg.norm(rest / scale), rtol=1e-9)
-    maps = MAPS[:, :, :1] * 2.0 ** min(exponent, 300)
-    assert CellularSheaf.on_graph(3, EDGES, maps=maps).betti() == (7, 1)
-
-
-SHEAVES: list[tuple[str, Callable[[], object]]] = [
-    (r"edges must be integers \(m, 2\), not int64 \(2, 3\)",
-     lambda: CellularSheaf.on_graph(4, [[0, 1, 2], [1, 2, 3]])),
-    ("edges: a cell has the same node twice: \\(1, 1\\)",
-     lambda: CellularSheaf.on_graph(2, [[0, 1], [1, 1]])),
-    ("nodes must be an integer, not 3.0", lambda: CellularSheaf.on_graph(3.0, EDGES)),
-    ("nodes must be at least 0, not -1", lambda: CellularSheaf.on_graph(-1, [])),
-    ("dim must be at least 1, not 0", lambda: CellularSheaf.on_graph(3, EDGES, dim=0)),
-    ("hyperedges: .* names an agent twice", lambda: CellularSheaf.on_hyperedges(3, [[1, 1]])),
-    (r"x: a cochain on nodes has 9 parts, not \(3, 2\)",
-     lambda: graph().residuals(np.zeros((3, 2)))),
-    (r"b: a cochain on edges has 9 parts, not \(1, 9\)",
-     lambda: graph().obstruction(np.zeros((1, 9)))),
-    ("tau must be positive, not 0", lambda: graph().weights(X, 0)),
-    ("tau holds nan", lambda: graph().localise(X, np.nan, 1)),
-    ("faults must be an integer, not 1.5", lambda: graph().localise(X, 0.1, 1.5)),
-    ("weights must be 3 numbers of at least 0",
-     lambda: graph().consistency_radius(X, [1, -1, 1])),
-    ("k must be 0 or 1, not -1", lambda: graph().laplacian(-1)),
-    ("k must be 0, not 1", lambda: graph().coboundary(1)),
-    ("tau must be at least 0, not -1", lambda: graph().localise(X, -1, 1)),
-    ("hyperedges must be a list, a tuple or an array, not 5",
-     lambda: CellularSheaf.on_hyperedges(3, 5)),  # type: ignore[arg-type]
-    ("hyperedges must be integers", lambda: CellularSheaf.on_hyperedges(3, [None])),  # type: ignore[list-item]
-    ("stalks must be a list, a tuple or an array, not None",
-     lambda: CellularSheaf(None, [])),  # type: ignore[arg-type]
-    ("incidences must be a list, a tuple or an array, not None",
-     lambda: CellularSheaf([[1, 1], [1]], None)),  # type: ignore[arg-type]
-    (r"incidences\[0\] must be an Incidence, not NoneType",
-     lambda: CellularSheaf([[1, 1], [1]], [None])),  # type: ignore[list-item]
-    (r"stalks\[1\] must be integers", lambda: CellularSheaf([[1, 1], None], [incidence()])),  # type: ignore[list-item]
-    (r"incidences\[0\].maps must be a list, a tuple or an array, not None",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(maps=None)])),
-    (r"incidences\[0\].maps must be real numbers",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(maps=[None, None])])),
-    (r"incidences\[0\].coface must be integers",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(coface=None)])),
-    (r"stalks\[0\]: a dimension must not be negative",
-     lambda: CellularSheaf([[-1, 1], [1]], graph().incidences)),
-    (r"incidences\[0\].face: cells are numbered 0 to 1, not -1",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(face=[0, -1])])),
-    (r"incidences\[0\].sign must be ±1, not 2",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(sign=[1, 2])])),
-    (r"incidences\[0\]: an edge has two nodes, but edge 0 has 1",
-     lambda: CellularSheaf([[1, 1], [1, 1]], [incidence(coface=[0, 1])])),
-    (r"incidences\[0\]: coface, face, sign and maps have \(2, 2, 1, 2\) entries",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(sign=[1])])),
-    (r"incidences\[0\].maps must have entries up to 1e\+100, not 1e\+200",
-     lambda: CellularSheaf([[1, 1], [1]], [incidence(maps=np.full((2, 1, 1), 1e200))])),
-]  # fmt: skip
-
-
-def incidence(**changed: Any) -> Incidence:
-    fields = {"coface": [0, 0], "face": [0, 1], "sign": [-1, 1], "maps": np.ones((2, 1, 1))}
-    return Incidence(**{**fields, **changed})
-
-
-@pytest.mark.parametrize(("reason", "call"), SHEAVES)
-def test_a_sheaf_that_is_none_is_refused(reason: str, call: Callable[[], object]) -> None:
-    with pytest.raises(tmesh.InvalidInput, match=f"^{reason}"):
-        call()
 
 
 #: Calls of the functions behind the devices, each with a bad argument.
@@ -220,10 +112,6 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("members: agents are numbered 0 to 1, not 2", lambda: levels.levels(EDGES, True, 2)),
     (r"members: agents are numbered 0 to 1, −1 for none, not -2",
      lambda: levels.levels(np.array([[0, -2]]), False, 2)),
-    ("psi must not be zero", lambda: residual_tangle(np.zeros(8))),
-    ("agents must be at least 1, not 0", lambda: support([], [], 0, 1)),
-    ("outcomes: 2 of 1 votes", lambda: support([0], [0, 1], 1, 2)),
-    ("outcomes: conflicting outcomes are numbered 0 to 1, not 2", lambda: support([0], [2], 1, 2)),
     ("x is not Hermitian: it differs from its adjoint by 0.3",
      lambda: reference.entropy(np.array([[0.5, 0.3], [0, 0.5]]))),
     ("f must be an integer, not nan", lambda: bounds.entropy(np.nan)),  # type: ignore[arg-type]
@@ -290,22 +178,6 @@ def test_text_in_place_of_a_number_is_called_text(value):
         checks.real("hertz", value)
 
 
-def test_a_sheaf_without_noise_has_no_tolerance() -> None:
-    """τ = 0: every residual that is not zero is a conflict."""
-    x = np.zeros((3, 3))
-    assert graph().localise(x, 0, 0).tolist() == []
-    x[1, 0] = 1e-12
-    assert graph().localise(x, 0, 1).tolist() == [1]
-
-
-@pytest.mark.parametrize("scale", [5e-324, 1e-200, 1e200, 1e308])
-def test_amplitudes_of_any_scale_have_a_direction(scale: float) -> None:
-    ghz = np.zeros(8)
-    ghz[[0, 7]] = scale
-    assert residual_tangle(ghz) == pytest.approx(1)
-    assert residual_tangle(ghz * (1 + 1j)) == pytest.approx(1)
-
-
 def test_integers_are_those_of_python_and_numpy() -> None:
     for good in (3, np.int8(3), np.uint64(3), np.array(3)):
         assert type(checks.integer("n", good)) is int
@@ -316,7 +188,7 @@ def test_integers_are_those_of_python_and_numpy() -> None:
         checks.integer("n", 1 << 20_000, least=0, most=4)
 
 
-SMALL = Scenario(agents=6, topology={"kind": "complete"}, config="sim-gossip", device="model")
+SMALL = Scenario(agents=6, topology={"kind": "complete"}, device="model")
 BAD_SEEDS = [*hostile.NO_INTEGERS, -1, np.int64(-1), 1 << 64, 1 << 20_000]
 
 
@@ -325,16 +197,14 @@ def test_a_seed_may_be_numpys() -> None:
         result = tmesh.run(SMALL, seed=kind(1))
         assert json.loads(result.to_json()) == json.loads(tmesh.run(SMALL, seed=1).to_json())
     assert linear(np.int64(10), np.int64(1)) == linear(10, 1)
-    assert decide(SMALL, np.int64(1)) == decide(SMALL, 1)
 
 
 @pytest.mark.parametrize("number", range(len(BAD_SEEDS)))
 def test_a_bad_seed_is_refused(number: int) -> None:
     seed: Any = BAD_SEEDS[number]
-    with tmesh.open_device("model", "sim-gossip") as device:
+    with tmesh.open_device("model", "ulx3s-25f-tensor") as device:
         for call in (
             lambda: tmesh.run(SMALL, device, seed),
-            lambda: decide(SMALL, seed),
             lambda: linear(10, seed),
         ):
             with pytest.raises(tmesh.InvalidInput, match="seed must be"):
@@ -346,15 +216,6 @@ def test_a_bad_seed_is_refused(number: int) -> None:
             tmesh.run("swarm.toml", device)  # type: ignore[arg-type]
         with pytest.raises(tmesh.InvalidInput, match="device must be an open device, not str"):
             tmesh.run(SMALL, "model")  # type: ignore[arg-type]
-
-
-def test_a_result_with_numpys_numbers_is_json() -> None:
-    """A caller may put NumPy's scalars into a result that it makes or changes."""
-    result = dataclasses.replace(
-        tmesh.run(SMALL), seed=np.int64(7), frames=np.int32(5), seconds=np.longdouble(0.5)
-    )
-    found = json.loads(result.to_json())
-    assert (found["seed"], found["frames"], found["seconds"]) == (7, 5, 0.5)
 
 
 def test_an_integer_with_only_an_upper_limit_names_that_limit() -> None:

@@ -32,7 +32,7 @@ def test_a_letter_comes_from_another_font_if_one_has_it() -> None:
 
 def test_a_map_keeps_its_names_as_svg_and_warns_as_png(tmp_path: Path, capsys) -> None:
     table = tmp_path / "seen.csv"
-    example = Path(__file__).parents[3] / "examples" / "sightings.csv"
+    example = Path(__file__).parents[3] / "examples/robots/sightings.csv"
     table.write_text(example.read_text().replace("pad", "東門"), encoding="utf-8")
     assert main(["fuse", str(table), "--picture", str(tmp_path / "map.svg")]) == 0
     assert ">東門</text>" in (tmp_path / "map.svg").read_text(encoding="utf-8")

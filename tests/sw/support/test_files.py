@@ -103,7 +103,7 @@ def test_importing_writes_nothing() -> None:
     """Not even to look for a folder that can be written, nor with a home that cannot."""
     program = (
         _WATCH
-        + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion, tmesh_legacy.sheaf\n"
+        + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion, tmesh_legacy.resident\n"
     )
     environment = {"PATH": os.environ["PATH"], "HOME": "/dev/null"}
     done = subprocess.run(

@@ -12,7 +12,6 @@ from tmesh.simulation.studies.cells import decode_cell, encode_cell, list_inputs
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import plugins
 from tmesh.support.errors import SimulationError
-from tmesh_legacy.rounds.adversaries import kind
 
 PLUGIN = """\
 import sys
@@ -56,11 +55,13 @@ def test_an_edited_file_gives_another_class_and_another_cell():
 def test_a_plugin_does_not_replace_the_class_that_it_derives_from():
     load_with("return [1]")
     Path("shy.py").write_text(
-        "from tmesh_legacy.rounds.adversaries import kind\nclass Shy(kind('mute')): pass"
+        "from tmesh.simulation.swarm import Scenario\n"
+        "class Shy(Scenario().find_adversary('mute')): pass"
     )
-    mute = kind("mute")
-    assert kind("shy.py:Shy").__bases__ == (mute,)
-    assert kind("mute") is mute
+    find_adversary = Scenario().find_adversary
+    mute = find_adversary("mute")
+    assert find_adversary("shy.py:Shy").__bases__ == (mute,)
+    assert find_adversary("mute") is mute
     assert type(Scenario(channel={"loss": 0.1}).channel) is GilbertElliott
 
 

@@ -127,10 +127,8 @@ def test_run_and_fuse_say_what_the_model_computed(tmp_path, capsys):
     )
 
 
-def test_fuse_checks_the_arithmetic_of_a_board_that_tells_its_configuration():
+def test_fuse_takes_the_configuration_that_a_board_tells():
     wind = [tmesh.Direction([0, 3, 4])]
     with ModelledBoard("ecpix5") as board:
-        fused = tmesh.fuse(wind, device=board.device, arithmetic=2)
-        with pytest.raises(tmesh.NotSupported, match="lacks arithmetic 3"):
-            tmesh.fuse(wind, device=board.device, arithmetic=3)
+        fused = tmesh.fuse(wind, device=board.device)
     assert fused.verdict == tmesh.fuse(wind, config="ecpix5").verdict

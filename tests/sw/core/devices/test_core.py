@@ -109,11 +109,11 @@ def test_a_transaction_runs_on_the_chip(chip):
     check_device("transaction", chip)
 
 
-def test_frames_on_a_core_have_the_present_arithmetic(chip):
+def test_frames_on_a_core_equal_those_of_a_bare_fusion(chip):
     truth = Rotation.random(4, random_state=3)
     links = {i: {j: truth[i] * truth[j].inv() for j in range(4) if j != i} for i in range(4)}
     evidence = [tmesh.Frames(links[i]) for i in range(4)]
-    assert tmesh.fuse(evidence, device=chip).verdict == tmesh.fuse(evidence, arithmetic=5).verdict
+    assert tmesh.fuse(evidence, device=chip).verdict == tmesh.fuse(evidence).verdict
     pairs = [(i, j) for i in range(4) for j in range(i)]
     turns = Rotation.concatenate([links[i][j] for i, j in pairs])
     solution = tmesh.find_frames(pairs, turns, device=chip).frames
@@ -144,12 +144,10 @@ def test_the_chip_glues_teams_and_collapses_reports(chip):
     assert collapse(reports, 4, 1, chip).commits("land")
 
 
-def test_a_swarm_on_a_core_finds_frames_in_the_present_arithmetic():
+def test_a_swarm_on_a_core_finds_the_frames_of_its_scenarios_device():
     scenario = tmesh.Scenario.shipped("gossip").varied(device="model")
     on_core = tmesh.run(scenario, tmesh.open_core()).answers[0].certificate.verdict
-    for version in 4, 5:
-        named = tmesh.run(scenario.varied(rules={**scenario.rules, "arithmetic": version}))
-        assert (named.answers[0].certificate.verdict == on_core) == (version == 5)
+    assert tmesh.run(scenario).answers[0].certificate.verdict == on_core
 
 
 def test_a_closed_core_refuses_calls_but_keeps_its_counters():

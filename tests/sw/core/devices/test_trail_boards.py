@@ -50,7 +50,7 @@ def test_a_fusion_credits_the_host_with_its_work(config, causes):
 
 
 def test_run_and_fuse_say_that_the_model_relaxed_a_large_swarm(capsys):
-    log = Path(__file__).parents[4] / "examples" / "trails.csv"
+    log = Path(__file__).parents[4] / "examples/robots/trails.csv"
     with ModelledBoard(TINY) as board:
         assert main(["run", "trail", "--device", board.device]) == 0
         assert main(["fuse", str(log), "--device", board.device]) == 0

@@ -74,7 +74,7 @@ def test_frames_come_back_whole_after_garbage(frame: Frame, garbage: bytes, step
 @settings(max_examples=100)
 @given(some_frames(), st.data())
 def test_a_damaged_frame_is_none(frame: Frame, data: st.DataObject) -> None:
-    """Any one byte changed, lost or added; `tmesh link --frames 1000000` does worse."""
+    """Any one byte changed, lost or added; `tmesh check link --frames 1000000` does worse."""
     wire = encode(frame)[:-1]
     at = data.draw(st.integers(0, len(wire) - 1))
     byte = data.draw(st.integers(1, 255).filter(lambda b: b != wire[at]))
@@ -115,7 +115,7 @@ def test_a_bad_wire_loses_and_repeats_nothing(payload: int, rate: float) -> None
 
 
 def test_bad_frames_change_nothing() -> None:
-    """A small part of `tmesh link --frames 1000000` tries."""
+    """A small part of `tmesh check link --frames 1000000` tries."""
     inputs, words, wrong = fuzz.fuzz(bad_wire.loopback_board(64, depth=32), 4000, seed=1)
     assert min(inputs) >= 4000
     assert words > 0

@@ -266,7 +266,7 @@ def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
         fused = tmesh.fuse(evidence, device=device)
     assert not device.fallbacks
     assert fused.pruned
-    assert fused == tmesh.fuse(evidence, arithmetic=4)
+    assert fused == tmesh.fuse(evidence)
 
 
 def test_a_plan_runs_with_new_rotations_between_other_sweeps(engine, tiny):
