@@ -1,7 +1,7 @@
 """Robots vote on the bits of a map, so no change of the method may pass unnoticed.
 
 The other tests judge whether poses are right; these only hold them still. After a deliberate
-change, store the new digests, and say in docs/older/upgrading.md which releases can vote together:
+change, store the new digests, and say in CHANGELOG.md which releases can vote together:
 
 python -m extras.robots.tests.poses.trails.test_bits
 

@@ -262,7 +262,7 @@ def test_tracing_shows_the_hypotheses_gather_and_changes_no_bit():
 
 
 def test_the_bits_of_a_value_stay_as_they_are():
-    """Nodes vote on this digest, so a change of it needs a row in docs/older/upgrading.md."""
+    """Nodes vote on this digest, so a change of it needs a row in CHANGELOG.md."""
     assert fuse(record_sample()).verdict.digest.hex().startswith("5ef666eca803b70c")
 
 
