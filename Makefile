@@ -166,7 +166,6 @@ fuzz: setup ## RUNS random inputs for every parser
 finality: setup ## every schedule of the voting rules, and every state of the ledger's claims and vouching, for four and five agents
 	$(RUN) $(BIN)/python tests/sw/consensus/finality/model_checker.py
 	$(RUN) $(BIN)/python tests/sw/consensus/finality/random_schedules.py
-	$(RUN) $(BIN)/python -m tests.sw.consensus.finality.proposal_checker
 	$(RUN) $(BIN)/python -m tests.sw.payments.rule_checker
 
 sections: setup ## SEEDS adversarial schedules of whole agents, and a thirtieth as many of ledgers, from the seed FIRST on

@@ -25,11 +25,9 @@ from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.reboots import Reboot
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
-from tmesh.simulation.swarm.subsets import Subset
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
 from tmesh_hw.ip import package
-from tmesh_legacy.rounds.rules import SwarmRules
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {
@@ -42,9 +40,10 @@ TABLES = {
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,
     "Tables [[reboots]]": Reboot,
-    "Table [rules] of *rounds*": SwarmRules,
-    "Tables [[subsets]] of *rounds*": Subset,
 }
+
+#: These keys are only hashed into a swarm's id, so no page offers them.
+WITHOUT_EFFECT = {(SectionRules, name) for name in ("f", "arithmetic", "hashed_proposals")}
 
 
 def commands() -> Iterator[str]:
@@ -114,7 +113,7 @@ def campaign() -> Iterator[str]:
     yield "\n## Results\n"
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
-    yield "\nWith a `[question]`, `rounds` and `generations` are empty, and `followed` means that"
+    yield "\nWith a `[question]`, `followed` means that"
     yield "every answer with a truth is [right](../protocol/simulator.md#questions)."
     yield "Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
@@ -137,7 +136,8 @@ def ports() -> Iterator[str]:
 
 def _fields(table: type[Settings]) -> Iterator[str]:
     for name, field in table.model_fields.items():
-        yield f"- `{name}`{_default(field)}: {_flowing(field.description)}"
+        if (table, name) not in WITHOUT_EFFECT:
+            yield f"- `{name}`{_default(field)}: {_flowing(field.description)}"
 
 
 def _flowing(text: str | None) -> str:

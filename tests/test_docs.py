@@ -21,8 +21,6 @@ from tmesh.consensus.sections import agent
 from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.weigh import COMPARED
 from tmesh.support.errors import InvalidInput
-from tmesh.support.importer import find_moved_module
-from tmesh.support.old_paths import MOVED
 from tmesh_hw.ip.data_sheet import read_part
 from tmesh_hw.tensor import formats
 from tmesh_hw.tensor.jacobi import SOLVED
@@ -34,7 +32,6 @@ PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "sw/**/*.md", "extras/**/*.
 PAGES = [page for pattern in PATTERNS for page in sorted(ROOT.glob(pattern))]
 TEXTS = {str(page.relative_to(ROOT)): page.read_text(encoding="utf-8") for page in PAGES}
 TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
-OLD_NAMES = {old.replace(":", ".") for old in MOVED}
 CODE = {name: re.findall(r"```python\n(.*?)```", text, re.DOTALL) for name, text in TEXTS.items()}
 #: The blocks of this page form one program. All others run alone.
 WORKED_CHANGE = "".join(CODE.pop("docs/hardware/pipeline-change.md"))
@@ -132,19 +129,17 @@ def test_pages_name_only_things_that_exist() -> None:
     assert not missing
 
 
-def find_old_paths(text: str) -> list[str]:
-    """List the dotted names and imports in `text` that only the table of old paths serves."""
-    names = re.findall(r"\btmesh(?:_hw|_sim)?(?:\.\w+)+", text)
-    for module, imported in re.findall(r"from (tmesh[\w.]*) import (.+)", text):
-        names += [f"{module}.{name}" for name in re.findall(r"\w+", imported)]
-    return [name for name in names if find_moved_module(name) or name in OLD_NAMES]
-
-
-def test_only_the_pages_on_releases_name_old_paths() -> None:
-    sample = "`tmesh.sections.Slot`, `tmesh.consensus.sections`\nfrom tmesh import Node, checks"
-    assert find_old_paths(sample) == ["tmesh.sections.Slot", "tmesh.checks"]
-    pages = TEXTS.keys() - {"CHANGELOG.md", "docs/older/upgrading.md"}
-    assert not [(page, name) for page in pages for name in find_old_paths(TEXTS[page])]
+def test_the_manual_offers_no_choice_of_methods_or_ledgers() -> None:
+    """Only the eigensolver's gateware still has versions, which its measurement selects."""
+    choice = re.compile(r"--arithmetic|arithmetic=|--ledger-version|ledger = 2")
+    lines = [
+        (page, line)
+        for page, text in TEXTS.items()
+        if page != "CHANGELOG.md"
+        for line in text.splitlines()
+        if choice.search(line) and "tmesh measure convergence" not in line
+    ]
+    assert not lines
 
 
 def find_commit_hashes(text: str) -> list[str]:
@@ -174,7 +169,8 @@ def test_reference_pages_are_those_of_the_code() -> None:
         text = (ROOT / "docs/reference" / name).read_text(encoding="utf-8")
         assert text == reference["page"](name), f"{name} is old: run make docs"
     for table in reference["TABLES"].values():
-        assert all(field.description for field in table.model_fields.values()), table
+        for name, field in table.model_fields.items():
+            assert field.description or (table, name) in reference["WITHOUT_EFFECT"], (table, name)
 
 
 def test_pages_show_the_stored_rows_of_measured_tables() -> None:
@@ -382,7 +378,7 @@ def test_a_measurement_stores_its_rows_and_origin_and_spares_other_tables(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("page", "scenario"),
-    [("docs/frames/frames.md", "gossip --arithmetic 5"), ("docs/poses/trails.md", "mission")],
+    [("docs/frames/frames.md", "gossip"), ("docs/poses/trails.md", "mission")],
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""

@@ -34,6 +34,7 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
             for name, plan in peers.items():
                 solve, read = plan(trial.links)
                 solutions[name] = read(solve())
+            misled[label]["runs"] += 1
             for name, solution in solutions.items():
                 misled[label][name] += count_off([trial.measure_errors(solution)])
                 frames[name].append(trial.count_frames(solution))
