@@ -22,7 +22,6 @@ from pathlib import Path
 import numpy as np
 
 from tmesh import Drift, Transaction, density, open_device, plan_interference
-from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -155,17 +154,16 @@ def track_missions(missions: dict[str, list[list[str]]]) -> dict[str, str]:
 
 
 def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
-    """Collapse each case in each version of the arithmetic, and return the values' digests."""
+    """Collapse each case, and return the values' digests."""
     digests = {}
-    for arithmetic in ARITHMETICS:
-        device = open_device("model", CoreConfig(arithmetic=arithmetic))
-        for name, encoded in cases.items():
-            reports = dict(enumerate(map(bytes.fromhex, encoded)))
-            fused = collapse(reports, len(reports), max(1, len(reports) // 7), device)
-            assert fused.value is not None, f"{name} has no value"
-            digests[f"{name}, arithmetic {arithmetic}"] = fused.verdict.digest.hex()
-            if fused.kind == "transaction":  # its verdict hides most bits
-                digests[f"{name}, entropy"] = fused.entropy.hex()
+    device = open_device("model", "ecpix5-tensor")
+    for name, encoded in cases.items():
+        reports = dict(enumerate(map(bytes.fromhex, encoded)))
+        fused = collapse(reports, len(reports), max(1, len(reports) // 7), device)
+        assert fused.value is not None, f"{name} has no value"
+        digests[name] = fused.verdict.digest.hex()
+        if fused.kind == "transaction":  # its verdict hides most bits
+            digests[f"{name}, entropy"] = fused.entropy.hex()
     return digests
 
 

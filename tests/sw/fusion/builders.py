@@ -5,7 +5,6 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh import Frames, Sensor, Sightings, open_device
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh_robots.poses.maps.gluing import Layout
 from tmesh_robots.poses.maps.survey import MapSurvey
@@ -95,24 +94,6 @@ def state_yaws(yaws):
     for (i, j), yaw in yaws.items():
         links[i][j], links[j][i] = turn_about_z(yaw), turn_about_z(-yaw)
     return [Frames(stated) for stated in links]
-
-
-def to_quaternions(degrees):
-    """Return turns about z as quaternions (m, 4) with 30 fraction bits."""
-    rotations = Rotation.from_euler("z", np.c_[list(degrees)], degrees=True)
-    return np.rint(rotations.as_quat(scalar_first=True) * 2**30).astype(np.int64)
-
-
-def to_degrees(quaternions):
-    """Undo `to_quaternions`, to a hundredth of a degree."""
-    assert np.allclose(np.linalg.norm(quaternions, axis=1), 2**30)
-    return to_scipy(quaternions.T).as_rotvec(degrees=True)[:, 2].round(2).tolist()
-
-
-def make_cocycle(yaws):
-    """Link agents for arithmetic 1 and 2. The link (i, j) has i's heading less j's, in degrees."""
-    pairs = sorted(yaws)
-    return Cocycle(np.unique(pairs), np.array(pairs), to_quaternions(map(yaws.get, pairs)))
 
 
 def look(truth, marks=None, keys=None):

@@ -1,4 +1,4 @@
-"""The gossip and the entropies of arithmetic 3, against floating point."""
+"""The gossip and the entropies of a map, against floating point."""
 
 import networkx as nx
 import numpy as np
@@ -6,7 +6,10 @@ import pytest
 from scipy.stats import entropy
 
 from tests.sw.fusion.builders import make_links, open_core, scatter, to_batch, to_scipy, turn
+from tmesh import open_device
 from tmesh.fusion.averaging import average_rotations, measure_entropies
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import make_identities
 
 
@@ -35,3 +38,13 @@ def test_a_trace_has_the_linked_agents_mean_entropy_for_64_sweeps_and_then_each_
     average_rotations(links, make_identities(15), open_core(), trace)
     assert [sweep for sweep, _ in trace] == [*range(65), 96, 112]
     assert trace[0][1] == pytest.approx(2 * np.log(2) / 14, abs=1e-3)
+
+
+def test_gossip_survives_axes_that_overflow():
+    ends = np.array([np.arange(40), (np.arange(40) + 1) % 40])
+    half_turns = np.repeat([[0.0], [1.0], [0.0], [0.0]], 40, axis=1)
+    links = Links(40, ends, half_turns, np.zeros((2, 3, 40)), *np.ones((2, 40)))
+    device = open_device("model", "ecpix5-map")
+    device.run_pauli_sweeps = lambda axes, *_: np.full_like(axes, -(2**17))
+    rotations = average_rotations(links, half_turns, CountingCore(device), None)
+    assert np.linalg.norm(rotations, axis=0) == pytest.approx(1)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import Attitude, Direction, Frames, InvalidInput, NotSupported, Point, fuse, open_device
+from tmesh import Attitude, Direction, Frames, InvalidInput, Point, fuse, open_device
 from tmesh.fusion.batches import fuse_each
 
 
@@ -57,5 +57,3 @@ def test_a_refusal_comes_after_the_results_before_it() -> None:
         assert next(results).witnesses == 3
         with pytest.raises(InvalidInput, match="faults"):
             next(results)
-        with pytest.raises(NotSupported, match="lacks arithmetic 3"):
-            next(fuse_each([[east]], 0, device, arithmetic=3))

@@ -1,10 +1,9 @@
-"""The arguments of `fuse`: the faults, the device, its configuration and its arithmetic."""
+"""The arguments of `fuse`: the faults, the device and its configuration."""
 
 import pytest
 
 from tests.sw.fusion.vectors import EVIDENCE
 from tmesh import InvalidInput, NotSupported, fuse, open_device
-from tmesh.core.config import core_config
 from tmesh.fusion import check_device, collapse, encode_evidence
 from tmesh.fusion.offline import choose_config
 
@@ -20,39 +19,24 @@ def test_all_agents_but_one_may_lie():
 
 
 @pytest.mark.parametrize(
-    ("kind", "config", "arithmetic", "expected"),
+    ("kind", "config", "device", "expected"),
     [
-        (None, None, None, None),
-        (None, "narrow", None, "narrow"),
-        ("map", None, None, "ecpix5-map"),
-        ("map", "narrow", None, "narrow"),
-        ("map", None, 3, "ecpix5-map"),
-        ("trail", None, None, "ecpix5-trail"),
-        ("trail", None, 3, "ecpix5-trail"),
-        (None, None, 3, "ecpix5-map"),
-        (None, None, 2, core_config("default").with_arithmetic(2)),
-        (None, "narrow", 3, core_config("narrow").with_arithmetic(3)),
+        (None, None, "model", "ecpix5-tensor"),
+        ("frames", None, "verilator", "ecpix5-tensor"),
+        ("frames", None, "serial:/dev/ttyUSB0", None),
+        (None, "narrow", "model", "narrow"),
+        ("map", None, "model", "ecpix5-map"),
+        ("map", "narrow", "model", "narrow"),
+        ("trail", None, "model", "ecpix5-trail"),
     ],
 )
-def test_maps_and_version_3_default_to_the_core_for_maps(kind, config, arithmetic, expected):
-    assert choose_config(kind, config, arithmetic) == expected
+def test_the_default_design_suits_the_kind(kind, config, device, expected):
+    assert choose_config(kind, config, device) == expected
 
 
-def test_a_configuration_gives_the_bits_of_a_device_with_it():
-    narrow = fuse(EVIDENCE["attitude"], config="narrow")
-    assert narrow == fuse(EVIDENCE["attitude"], device=open_device("model", "narrow"))
-    assert narrow.verdict != fuse(EVIDENCE["attitude"]).verdict
-
-
-def test_an_open_device_keeps_its_configuration_and_its_arithmetic():
-    device = open_device("model")
-    assert fuse(["a"], device=device, arithmetic=1).value == "a"
+def test_an_open_device_keeps_its_configuration():
     with pytest.raises(InvalidInput, match="has its own configuration"):
-        fuse(["a"], device=device, config="default")
-    with pytest.raises(NotSupported, match="lacks arithmetic 2"):
-        fuse(["a"], device=device, arithmetic=2)
-    with pytest.raises(InvalidInput, match="must be 3 for a map"):
-        fuse(EVIDENCE["map"], device=device, arithmetic=1)
+        fuse(["a"], device=open_device("model"), config="default")
 
 
 def test_without_witnesses_the_value_is_a_zero_byte_and_costs_nothing():

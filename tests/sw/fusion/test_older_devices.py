@@ -1,4 +1,4 @@
-"""A bare call keeps its work on an older device, and warns only of an engine that it uses."""
+"""A fusion gives the same bits on an older device, and a bare one uses none."""
 
 from unittest import mock
 
@@ -7,25 +7,14 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tmesh.core.devices import TensorCore
+from tests.sw.fusion.vectors import EVIDENCE
+from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.devices.precompile import _ModelledBoard
+from tmesh.fusion.batches import fuse_each
 
 TRUTH = Rotation.random(5, rng=0)
-
-
-class OwnCore(TensorCore):
-    """A program's own device, which has only the calls of 0.9.0."""
-
-    name = "own"
-
-    def __init__(self):
-        super().__init__("ulx3s-25f-tensor")
-        model = tmesh.open_device("model", self.config)
-        self.has_command = model.has_command
-        self.run_command = model.run_command
-        self.run_compose = model.run_compose
-        self.plan_sweeps = model.plan_sweeps
-        self.run_plan = model.run_plan
+PAIRS = np.transpose(np.triu_indices(5, 1))
+ROTATIONS = TRUTH[PAIRS[:, 0]] * TRUTH[PAIRS[:, 1]].inv()
 
 
 def open_older_board():
@@ -34,26 +23,40 @@ def open_older_board():
     return board
 
 
-@pytest.mark.parametrize("open_device", [OwnCore, open_older_board])
-def test_frames_stay_on_a_device_without_the_closed_loop(open_device):
-    i, j = np.triu_indices(5, 1)
-    solution = tmesh.find_frames(np.c_[i, j], TRUTH[i] * TRUTH[j].inv(), device=open_device())
-    assert solution.frames.approx_equal(TRUTH * TRUTH[0].inv(), 0.1, degrees=True).all()
-    assert solution.operations["kronecker"] > solution.host_operations["kronecker"] == 0
+def test_frames_keep_their_bits_on_a_board_without_the_closed_loop():
+    found = tmesh.find_frames(PAIRS, ROTATIONS, device=open_older_board())
+    assert found.frames.approx_equal(TRUTH * TRUTH[0].inv(), 0.1, degrees=True).all()
+    assert (found.frames.as_quat() == tmesh.find_frames(PAIRS, ROTATIONS).frames.as_quat()).all()
+    assert found.host_operations["kronecker"] > 0
+
+
+@pytest.mark.parametrize("config", ["ulx3s-tensor", "narrow"])
+def test_the_host_computes_in_place_of_a_core_with_another_eigensolver_or_format(config):
+    device = GoldenDevice(config)
+    device.name = "board"
+    found = tmesh.find_frames(PAIRS, ROTATIONS, device=device)
+    assert (found.frames.as_quat() == tmesh.find_frames(PAIRS, ROTATIONS).frames.as_quat()).all()
+    attitudes = EVIDENCE["attitude"]
+    alone = tmesh.fuse(attitudes, device=device)
+    assert alone.verdict == tmesh.fuse(attitudes).verdict
+    assert list(fuse_each([attitudes] * 2, None, device)) == [alone] * 2
+    for result in found, alone:
+        assert result.host_operations == result.operations
+        assert any(result.operations.values())
 
 
 @pytest.mark.parametrize(
-    ("call", "warns"),
+    "call",
     [
-        (lambda: tmesh.fuse(["east", "west", "east"]), False),
-        (lambda: tmesh.fuse([tmesh.Point([1]), "east", None]), False),
-        (lambda: tmesh.run(tmesh.Scenario(device="model", question={"kind": "point"})), False),
-        (lambda: tmesh.open_device("reference"), False),
-        (lambda: tmesh.fuse([tmesh.Direction([0, 0, 1])]), True),
+        lambda: tmesh.fuse(["east", "west", "east"]),
+        lambda: tmesh.fuse([tmesh.Point([1]), "east", None]),
+        lambda: tmesh.run(tmesh.Scenario(device="model", question={"kind": "point"})),
+        lambda: tmesh.open_device("reference"),
+        lambda: tmesh.fuse([tmesh.Direction([0, 0, 1])]),
     ],
     ids=["labels", "mixture", "scenario", "float64", "directions"],
 )
-def test_only_a_call_that_uses_an_older_engine_warns_of_it(call, warns):
+def test_a_bare_call_warns_of_no_older_engine(call):
     with mock.patch("tmesh.core.tiers._log_once") as warn:
         call()
-    assert warn.called == warns
+    assert not warn.called

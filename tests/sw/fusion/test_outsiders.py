@@ -17,17 +17,15 @@ def measure(agent, others, frames=TRUTH):
     return {other: frames[agent] * frames[other].inv() for other in others if other != agent}
 
 
-def fuse(links, arithmetic=4, *, is_team=True):
+def fuse(links, *, is_team=True):
     reports = {a: encode_evidence(tmesh.Frames(own, one_sided=True), a) for a, own in links.items()}
     reports = mark_team(reports, 0b1111111, AGENTS) if is_team else reports
-    device = tmesh.open_device("model", tmesh.CoreConfig().with_arithmetic(arithmetic))
+    device = tmesh.open_device("model", "ecpix5-tensor")
     return collapse(reports, AGENTS, 2, device)
 
 
-@pytest.mark.slow_cases(arithmetic=[1, 3])
-@pytest.mark.parametrize("arithmetic", [1, 3, 4])
 @pytest.mark.parametrize("lie", ["contradicted", "pruned", "shared"])
-def test_the_members_and_an_outsider_that_one_of_them_sees_keep_true_frames(lie, arithmetic):
+def test_the_members_and_an_outsider_that_one_of_them_sees_keep_true_frames(lie):
     links = {agent: measure(agent, range(7 if lie == "contradicted" else 5)) for agent in range(5)}
     links[0] |= measure(0, [59])
     for liar in (5, 6):
@@ -35,7 +33,7 @@ def test_the_members_and_an_outsider_that_one_of_them_sees_keep_true_frames(lie,
     if lie == "shared":  # each liar hangs on its own members, and the outsiders turn the two
         links[5] = measure(5, [0, 1, *range(7, 30)])
         links[6] = measure(6, [3, 4]) | {o: TRUTH[6] * LIE * TRUTH[o].inv() for o in range(7, 30)}
-    fused = fuse(links, arithmetic)
+    fused = fuse(links)
     assert fused.backed
     assert measure_error(fused.value, TRUTH, [*range(5), 59]) < 0.5
 

@@ -50,7 +50,7 @@ def fuse_file(words, pairs, rotations, weights=1):
     np.savetxt("links.csv", rows, "%.17g", ",", header="i,j,qx,qy,qz,qw,weight", comments="")
     edge = "EDGE_SE3:QUAT %d %d 0 0 0 %s %s %s %s 1 0 0 0 0 0 1 0 0 0 0 1 0 0 0 1 0 0 1 0 %s"
     np.savetxt("links.g2o", rows, edge)
-    assert main(["fuse", *words.split(), "--arithmetic", "4", "--json", "out.json"]) == 0
+    assert main(["fuse", *words.split(), "--json", "out.json"]) == 0
     return json.loads(Path("out.json").read_bytes())["results"][0]
 
 

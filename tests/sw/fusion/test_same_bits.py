@@ -1,4 +1,4 @@
-"""The bits of a value depend on the reports and the format alone."""
+"""The bits of a value depend on the reports alone."""
 
 import dataclasses
 import json
@@ -9,42 +9,29 @@ from scipy.spatial.transform import Rotation
 
 from tests.sw.fusion.vectors import EVIDENCE, PATH
 from tmesh import Frames, NotSupported, fuse, open_device
-from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.fusion import ARITHMETIC, Value, check_device, collapse, encode_evidence
+from tmesh.fusion import Value, check_device, collapse, encode_evidence
 
-#: The first bytes of the released versions' digests. Swarms rely on these bits.
+#: The first bytes of the digests that release 0.13.0 gives. Swarms rely on these bits.
 DIGESTS = {
-    1: {
-        "choice": "845afe69a18f4243",
-        "point": "79ba8e6fe45752fa",
-        "direction": "011b0ba88cea4790",
-        "attitude": "7186d95fc3359568",
-        "frames": "2b17fcdcb24a8bbf",
-    },
-    2: {
-        "choice": "845afe69a18f4243",
-        "point": "79ba8e6fe45752fa",
-        "direction": "011b0ba88cea4790",
-        "attitude": "2c4a3a3755b78a50",
-        "frames": "dc5d3d312f313a57",
-    },
+    "choice": "845afe69a18f4243",
+    "point": "79ba8e6fe45752fa",
+    "direction": "011b0ba88cea4790",
+    "attitude": "2c4a3a3755b78a50",
+    "frames": "6c619cb1f7ce5d0d",
 }
 
 
-@pytest.mark.parametrize("version", ARITHMETICS)
+@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5", "ecpix5-map", "ecpix5-tensor"])
 @pytest.mark.parametrize("name", EVIDENCE)
-def test_the_published_vectors_keep_their_bits_in_any_order(name: str, version: int) -> None:
-    """A map has the bits of version 3 on a device of any version."""
+def test_the_published_vectors_keep_their_bits_in_any_order(name: str, config: str) -> None:
     vector = json.loads(PATH.read_bytes())[name]
-    expected = vector[f"arithmetic {3 if 'map' in name else version}"]
+    expected = {"value": vector["value"], "digest": vector["digest"]}
     reports = [(i, encode_evidence(entry, i)) for i, entry in enumerate(EVIDENCE[name])]
     assert [report.hex() for _, report in reports] == vector["reports"]
-    assert expected["digest"].startswith(DIGESTS.get(version, {}).get(name, ""))
-    device = open_device(
-        "model", "default" if version == ARITHMETIC else CoreConfig(arithmetic=version)
-    )
+    assert expected["digest"].startswith(DIGESTS.get(name, ""))
+    device = open_device("model", config)
     for arrivals in (reports, reports[::-1]):
         verdict = collapse(dict(arrivals), len(reports), 1, device).verdict
         assert {"value": verdict.encoded.hex(), "digest": verdict.digest.hex()} == expected
@@ -52,29 +39,35 @@ def test_the_published_vectors_keep_their_bits_in_any_order(name: str, version: 
     assert fuse(EVIDENCE[name], 1, device).verdict == verdict
 
 
-@pytest.mark.long_cases(config=["narrow", "ecpix5-map"])
+@pytest.mark.long_cases(config=["ecpix5-map"])
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map", "ulx3s-25f-tensor"])
+@pytest.mark.parametrize("config", ["default", "ecpix5-map", "ulx3s-25f-tensor"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
     one_sided = [Frames({1: Rotation.identity()}, one_sided=True), None]  # has an empty batch
     with open_device("verilator", config) as core, open_device("model", config) as model:
         cases = [case for name, case in EVIDENCE.items() if "map" not in name or "map" in config]
         for evidence in (*cases, one_sided):
             fused, expected = (fuse(evidence, device=each) for each in (core, model))
-            if fused.kind == "transaction" and not core.config.tensor_interval:
+            is_foreign = fused.kind == "transaction" and not core.config.tensor_interval
+            if is_foreign or config == "default":  # that design has another eigensolver
                 expected = dataclasses.replace(expected, host_operations=expected.operations)
             assert fused == expected
 
 
 def test_operations_are_the_commands_that_reach_the_core() -> None:
     commands = Counter()
+    steps = []
 
     class RecordingDevice(GoldenDevice):
         def run_command(self, opcode, u, x):
             commands[opcode] += len(x)
             return super().run_command(opcode, u, x)
 
-    fused = fuse(EVIDENCE["frames"], device=RecordingDevice(), trace=True)
+        def run_sweeps(self, states, links, couplings):
+            steps.append(len(couplings) * len(links.pairs) * states.shape[1])
+            return super().run_sweeps(states, links, couplings)
+
+    fused = fuse(EVIDENCE["frames"], device=RecordingDevice("ecpix5-tensor"), trace=True)
     spectra = sum(commands[opcode] for opcode in SPECTRAL)
     assert fused.operations == {
         "kronecker": commands[Opcode.EVOLVE] + commands[Opcode.KRON],

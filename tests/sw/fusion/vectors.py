@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 from tmesh import Point, Transaction, open_device
-from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.samples import SAMPLES
 
@@ -35,15 +34,17 @@ EVIDENCE = {
 
 
 def compute_vectors() -> dict:
+    device = open_device("model", "ecpix5-tensor")
     vectors = {}
     for name, evidence in EVIDENCE.items():
         reports = [encode_evidence(entry, author) for author, entry in enumerate(evidence)]
-        vectors[name] = {"faults": 1, "reports": [report.hex() for report in reports]}
-        for version in (3,) if "map" in name else ARITHMETICS:
-            device = open_device("model", CoreConfig(arithmetic=version))
-            verdict = collapse(dict(enumerate(reports)), len(reports), 1, device).verdict
-            result = {"value": verdict.encoded.hex(), "digest": verdict.digest.hex()}
-            vectors[name][f"arithmetic {version}"] = result
+        verdict = collapse(dict(enumerate(reports)), len(reports), 1, device).verdict
+        vectors[name] = {
+            "faults": 1,
+            "reports": [report.hex() for report in reports],
+            "value": verdict.encoded.hex(),
+            "digest": verdict.digest.hex(),
+        }
     return vectors
 
 

@@ -1,4 +1,4 @@
-"""Arithmetic 5 finds the true frames of a team in three requests, with fixed bits."""
+"""The closed loop finds the true frames of a team in three requests, with fixed bits."""
 
 import itertools
 from concurrent.futures import ThreadPoolExecutor
@@ -11,14 +11,12 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tests.sw.fusion.density.meshes import build_links, draw_lies, list_pairs, measure_links
-from tmesh.core.config import CoreConfig
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cycles.triangles import check_triangles
 from tmesh.fusion.density.cycles.weighing import weigh_triangles
 from tmesh.fusion.density.hypotheses.selection import HypothesisScorer
-from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh_lab.experiments.frame_rules import switch_off
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances, refine_frames
 
@@ -26,8 +24,8 @@ ENGINE = "ulx3s-25f-tensor"
 BAND = list_pairs(nx.circulant_graph(20, [1, 2, 3]))
 
 
-def solve(mesh, arithmetic=5, **options):
-    return tmesh.find_frames(mesh.pairs, mesh.rotations, arithmetic=arithmetic, **options)
+def solve(mesh, **options):
+    return tmesh.find_frames(mesh.pairs, mesh.rotations, **options)
 
 
 def measure_rms(frames, others):
@@ -104,7 +102,7 @@ def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
             mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange,
             mock.patch.object(HypothesisScorer, "select_hypothesis") as search,
         ):
-            fused = tmesh.fuse(state_links(BAND, rotations), device=engine, arithmetic=5)
+            fused = tmesh.fuse(state_links(BAND, rotations), device=engine)
     assert (exchange.call_count, search.call_count) == (3, 0)
     assert (len(fused.pruned), fused.backed, any(fused.host_operations.values())) == (
         3,
@@ -112,7 +110,7 @@ def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
         False,
     )
     assert measure_rms(Rotation.concatenate([*fused.value.values()]), truth) < 1
-    assert fused == tmesh.fuse(state_links(BAND, rotations), arithmetic=5)
+    assert fused == tmesh.fuse(state_links(BAND, rotations))
 
 
 @pytest.mark.parametrize(
@@ -128,7 +126,7 @@ def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
 def test_exact_links_give_the_truth_to_a_hundredth_of_a_degree(graph):
     pairs = list_pairs(graph)
     rotations, truth = measure_links(pairs, noise=0)
-    found = tmesh.find_frames(pairs, rotations, arithmetic=5)
+    found = tmesh.find_frames(pairs, rotations)
     assert found.backed
     assert found.granted.all()
     assert measure_rms(found.frames, truth) < 0.01
@@ -138,7 +136,7 @@ def test_exact_links_give_the_truth_to_a_hundredth_of_a_degree(graph):
 def test_any_tolerance_prunes_just_the_false_links(tolerance):
     is_false = np.arange(len(BAND)) % 15 == 3
     rotations, truth = measure_links(BAND, 4 * tolerance * is_false, noise=tolerance / 4)
-    found = tmesh.find_frames(BAND, rotations, None, tolerance, arithmetic=5)
+    found = tmesh.find_frames(BAND, rotations, None, tolerance)
     assert (found.backed, found.granted.all(), found.kept.tolist()) == (
         True,
         True,
@@ -158,7 +156,7 @@ def test_the_refinement_repeats_until_a_twist_has_decayed():
 def test_the_qubits_of_a_long_and_noisy_mesh_do_not_decay():
     pairs = np.array([(i, i + step) for step in (1, 2, 3) for i in range(64 - step)])
     rotations, _ = measure_links(pairs, noise=15)
-    found = tmesh.find_frames(pairs, rotations, tolerance_degrees=60, arithmetic=5)
+    found = tmesh.find_frames(pairs, rotations, tolerance_degrees=60)
     assert found.backed
     assert found.granted.all()
     assert found.kept.all()
@@ -170,7 +168,7 @@ def test_qubits_survive_false_links_that_no_triangle_checks(seed):
     lies = draw_lies(len(pairs), 0.15, seed)
     rotations, _ = measure_links(pairs, lies, seed=seed, flat=True)
     with switch_off("the search"):
-        found = tmesh.find_frames(pairs, rotations, arithmetic=5)
+        found = tmesh.find_frames(pairs, rotations)
     assert found.kept[lies == 0].mean() > 0.7
 
 
@@ -180,7 +178,7 @@ def test_certified_frames_fit_a_weak_joint():
     least_squares = refine_frames(pairs, rotations, truth)
 
     def measure_gap():
-        frames = tmesh.fuse(state_links(pairs, rotations), arithmetic=5).value
+        frames = tmesh.fuse(state_links(pairs, rotations)).value
         return measure_rms(Rotation.concatenate([*frames.values()]), least_squares)
 
     assert measure_gap() < 0.3
@@ -191,50 +189,37 @@ def test_certified_frames_fit_a_weak_joint():
 def test_an_agent_whose_true_links_close_no_triangle_gets_its_frame_from_the_search():
     pairs = np.vstack([BAND, [[agent, 20] for agent in (0, 1, 7, 14)]])
     rotations, truth = measure_links(pairs, np.r_[np.zeros(len(BAND)), 70, 140, 0, 0])
-    found = tmesh.find_frames(pairs, rotations, arithmetic=5)
+    found = tmesh.find_frames(pairs, rotations)
     assert found.kept[-4:].tolist() == [False, False, True, True]
     assert found.granted.all()
     assert measure_distances(found.frames, truth).max() < 3
 
 
 @pytest.mark.parametrize("case", ["wide", "trusted", "parallel"])
-def test_arithmetic_5_equals_4_beyond_the_loop(case):
+def test_a_mesh_beyond_the_loop_gets_its_frames_from_sweeps(case):
     pairs = list_pairs(nx.circulant_graph(65, [1, 2, 3])) if case == "wide" else BAND
     pairs = np.vstack([pairs, pairs[:1]]) if case == "parallel" else pairs
-    rotations, _ = measure_links(pairs, 90 * (np.arange(len(pairs)) == len(pairs) - 1))
+    rotations, truth = measure_links(pairs, 90 * (np.arange(len(pairs)) == len(pairs) - 1))
     trusted = np.arange(len(pairs)) < (case == "trusted")
-    older, newer = (
-        tmesh.find_frames(pairs, rotations, trusted=trusted, arithmetic=n) for n in (4, 5)
-    )
-    assert_same_frames(newer, older)
-    assert newer.operations == older.operations
+    with mock.patch.object(CountingCore, "run_program") as loop:
+        found = tmesh.find_frames(pairs, rotations, trusted=trusted)
+    assert (loop.called, found.backed, found.granted.all()) == (False, True, True)
+    assert np.flatnonzero(~found.kept).tolist() == [len(pairs) - 1]
+    assert measure_rms(found.frames, truth) < 2
 
 
-def test_the_default_is_arithmetic_5_unless_that_withholds_a_frame():
-    whole = np.vstack([BAND, [[0, 20], [1, 20]]])
-    for lie, expected in (0, 5), (90, 4):  # with the lie, no cycle tells which link is false
-        rotations, _ = measure_links(whole, np.r_[np.zeros(len(whole) - 1), lie])
-        older, newer, default = (
-            tmesh.find_frames(whole, rotations, arithmetic=n) for n in (4, 5, None)
-        )
-        assert not np.array_equal(older.frames.as_quat(), newer.frames.as_quat())
-        assert newer.granted.all() == (expected == 5)
-        assert_same_frames(default, {4: older, 5: newer}[expected])
-
-
-@pytest.mark.parametrize("arithmetic", [5, None])
 @pytest.mark.parametrize("degrees", [60, 180])
-def test_an_agent_whose_links_are_tied_gets_no_frame(degrees, arithmetic):
+def test_an_agent_whose_links_are_tied_gets_no_frame(degrees):
     pairs = list(itertools.combinations(range(5), 2))
     turns = [[degrees * (pair in [(2, 4), (3, 4)])] for pair in pairs]
     rotations = Rotation.from_euler("z", turns, degrees=True)
-    found = tmesh.find_frames(pairs, rotations, arithmetic=arithmetic)
+    found = tmesh.find_frames(pairs, rotations)
     assert found.reasons.tolist() == ["", "", "", "", "disputed"]
 
 
 def test_a_trace_shows_the_sweeps_and_changes_no_bit():
     evidence = state_links(BAND, measure_links(BAND, 90 * (np.arange(len(BAND)) == 7))[0])
-    plain, traced = (tmesh.fuse(evidence, arithmetic=5, trace=trace) for trace in (False, True))
+    plain, traced = (tmesh.fuse(evidence, trace=trace) for trace in (False, True))
     assert (traced.verdict, traced.operations) == (plain.verdict, plain.operations)
     coherence, weights = traced.stages.measure_coherence(), traced.stages.read_weights()
     assert coherence[0] == pytest.approx(1 / 20)
@@ -259,25 +244,10 @@ def test_threads_get_the_bits_of_a_single_call():
         ("grid", "random", 0.05, "f936682986fb56c1"),
     ],
 )
-def test_the_bits_of_arithmetic_5_are_fixed(shape, lie, share, digest):
+def test_the_bits_of_the_loop_are_fixed(shape, lie, share, digest):
     """The digests are those of the golden model. Nodes vote on them, so they must never change."""
     mesh = draw_wide_mesh(shape, 40, lie, share, seed=5)
     evidence = state_links(mesh.pairs, mesh.rotations)
     reports = {agent: encode_evidence(own, agent) for agent, own in enumerate(evidence)}
-    for device in GoldenDevice(ENGINE), tmesh.open_device("model", CoreConfig(arithmetic=5)):
-        assert collapse(reports, 40, 13, device, arithmetic=5).verdict.digest.hex()[:16] == digest
-
-
-def test_a_device_without_the_arithmetic_is_refused():
-    mesh = draw_wide_mesh("team", 9, "random", 0, seed=0)
-    with pytest.raises(InvalidInput, match=r"arithmetic must be .*4.*5"):
-        solve(mesh, 3)
-    for config in "default", CoreConfig(f=14, arithmetic=4):
-        device = tmesh.open_device("model", config)
-        assert solve(mesh, None, device=device).backed
-        with pytest.raises(NotSupported, match="lacks arithmetic 5"):
-            solve(mesh, device=device)
-        with pytest.raises(NotSupported, match="lacks arithmetic 5"):
-            collapse({}, 4, 1, device, arithmetic=5)
-    with pytest.raises(NotSupported, match="arithmetic 5 needs 16 fraction bits, not 14"):
-        tmesh.fuse(state_links(mesh.pairs, mesh.rotations), config="narrow", arithmetic=5)
+    for device in GoldenDevice(ENGINE), tmesh.open_device("model", ENGINE):
+        assert collapse(reports, 40, 13, device).verdict.digest.hex()[:16] == digest

@@ -121,7 +121,7 @@ def test_a_symmetric_room_keeps_both_halves_only_by_a_clear_majority(
 def test_the_chip_gives_the_models_digest_where_the_review_turns_a_group():
     mesh = ColluderMesh("strip", "wormhole", 8).draw_mesh(13)
     evidence = state_links(mesh.pairs, mesh.rotations)
-    fused = tmesh.fuse(evidence, arithmetic=4, trace=True)
+    fused = tmesh.fuse(evidence, trace=True)
     assert not fused.stages.by_gossip
     assert (
         tmesh.fuse(evidence, device="verilator", config="ulx3s-25f-tensor").verdict == fused.verdict

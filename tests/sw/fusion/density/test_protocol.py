@@ -20,8 +20,6 @@ from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, sp
 from tmesh_lab.experiments.frame_rules import switch_off
 from tmesh_lab.experiments.meshes import draw_mesh
 
-fuse = functools.partial(tmesh.fuse, arithmetic=4)
-
 
 @functools.cache
 def draw_trial(label):
@@ -44,7 +42,7 @@ def state_complete(truth, relate=lambda a, b: a * b.inv()):
 def test_the_gossip_alone_is_about_as_accurate_as_least_squares_that_knows_the_liars(label):
     trial = draw_trial(label)
     with switch_off("rivals"):
-        fused = fuse(trial.evidence)
+        fused = tmesh.fuse(trial.evidence)
     errors = trial.measure_errors(fused.value)
     assert fused.backed
     assert len(errors) >= 0.95 * len(trial.judged)
@@ -59,46 +57,45 @@ def test_without_rivals_and_with_the_identity_for_u_no_frames_are_found():
 
     trial = draw_trial("64 honest")
     with switch_off("rivals"):
-        fused = fuse(trial.evidence, device=IdleCore("ecpix5-tensor"))
-    assert len(fused.pruned) > 0.99 * len(trial.links)
-    assert len(fused.value or {}) <= 2
+        fused = tmesh.fuse(trial.evidence, device=IdleCore("ecpix5-tensor"))
+    assert fused.value is None
     assert not fused.backed
 
 
 def test_an_honest_mesh_calls_for_no_rival():
-    stages = fuse(draw_trial("64 honest").evidence, trace=True).stages
+    stages = tmesh.fuse(draw_trial("64 honest").evidence, trace=True).stages
     assert (stages.rivals, stages.by_gossip) == (0, True)
 
 
 @pytest.mark.parametrize("rule", ["rivals", "counting agents first"])
 def test_a_rival_undoes_the_twist_of_invented_links(rule):
     trial = draw_trial("64, 21 invent-turned")
-    fused = fuse(trial.evidence, trace=True)
+    fused = tmesh.fuse(trial.evidence, trace=True)
     assert not fused.stages.by_gossip
     assert trial.measure_errors(fused.value).max() < 3
     assert set(trial.case.honest).isdisjoint(np.ravel(fused.pruned))
     with switch_off(rule):
-        assert trial.measure_errors(fuse(trial.evidence).value).max() > 8
+        assert trial.measure_errors(tmesh.fuse(trial.evidence).value).max() > 8
 
 
 def test_a_strain_exposes_a_twist_that_prunes_few_links():
     trial = MeshTrial(WIDE_MESHES["256, 20 invent-turned by 18°"](201))
-    assert trial.measure_errors(fuse(trial.evidence).value).max() < 3
+    assert trial.measure_errors(tmesh.fuse(trial.evidence).value).max() < 3
     with switch_off("strain"):
-        assert trial.measure_errors(fuse(trial.evidence).value).max() > 6
+        assert trial.measure_errors(tmesh.fuse(trial.evidence).value).max() > 6
 
 
 def test_the_gossip_alone_settles_a_wide_grid():
     trial = MeshTrial(WIDE_MESHES["grid of 400, 5 % random"](200))
     with switch_off("rivals"):
-        errors = trial.measure_errors(fuse(trial.evidence).value)
+        errors = trial.measure_errors(tmesh.fuse(trial.evidence).value)
     assert len(errors) > 380
     assert errors.max() < 8
 
 
 def test_a_mesh_without_triangles_loses_its_false_links():
     mesh = spoil_links(nx.grid_2d_graph(8, 8, periodic=True), 0.05, 1)
-    truth, fused = mesh.truth, fuse(mesh.to_evidence())
+    truth, fused = mesh.truth, tmesh.fuse(mesh.to_evidence())
     stated = ((i, j, turn) for i, own in enumerate(mesh.links) for j, turn in own.items() if i < j)
     false = {
         (i, j) for i, j, turn in stated if (turn * truth[j] * truth[i].inv()).magnitude() > 0.2
@@ -121,14 +118,18 @@ TRIANGLE = {(8, 9): 0, (9, 10): 0, (8, 10): 0}
         ({(0, 8): 0}, 9),
         ({(0, 8): 0, (1, 8): 90}, 8),
         ({(0, 8): 0, (1, 8): 0, (2, 8): 90}, 9),
-        ({(0, 8): 0, (1, 8): 0, (2, 8): 90, (3, 8): 90}, 8),
+        pytest.param(
+            {(0, 8): 0, (1, 8): 0, (2, 8): 90, (3, 8): 90},
+            8,
+            marks=pytest.mark.xfail(strict=True, reason="the closed loop can break such a tie"),
+        ),
         (TRIANGLE | {(0, 8): 0}, 11),
         (TRIANGLE | {(0, 8): 0, (1, 9): 90}, 8),
     ],
     ids=["leaf", "one to one", "two to one", "two to two", "bridge", "disputed bridge"],
 )
 def test_agents_get_no_frame_if_another_explanation_is_as_good(links, framed):
-    fused = fuse(add_group(links), faults=1)
+    fused = tmesh.fuse(add_group(links), faults=1)
     assert list(fused.value) == list(range(framed))
     assert fused.backed
     assert max(frame.magnitude() for frame in fused.value.values()) < 0.01
@@ -138,7 +139,7 @@ def test_frames_are_ambiguous_if_as_few_liars_explain_another_half():
     """Two true links join two cliques, and four liars invent four links against them."""
     yaws = dict.fromkeys(nx.disjoint_union(nx.complete_graph(10), nx.complete_graph(10)).edges, 0)
     yaws |= {(0, 10): 0, (1, 11): 0} | dict.fromkeys(itertools.product((8, 9), (18, 19)), 60)
-    assert fuse(state_yaws(yaws)).ambiguous
+    assert tmesh.fuse(state_yaws(yaws)).ambiguous
 
 
 @pytest.mark.parametrize("liar", [0, 12])
@@ -146,7 +147,7 @@ def test_one_sided_claims_of_one_liar_turn_no_honest_agent(liar):
     grid = nx.convert_node_labels_to_integers(nx.grid_2d_graph(5, 5))
     links = [dict(own.links) for own in state_yaws(dict.fromkeys(grid.edges, 0))]
     links[liar] |= {j: turn_about_z(60 * (j > 12)) for j in nx.non_neighbors(grid, liar)}
-    fused = fuse([tmesh.Frames(own, one_sided=True) for own in links])
+    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links])
     assert fused.backed
     assert set(fused.value) >= set(grid) - {liar}
     assert max(frame.magnitude() for frame in fused.value.values()) < 0.01
@@ -159,42 +160,40 @@ def test_an_agent_needs_predictions_with_a_low_entropy(scatter, granted):
     for i, j in itertools.combinations(range(24), 2):
         axis = rng.normal(size=3)
         links[i][j] = Rotation.from_rotvec(scatter * axis / np.linalg.norm(axis), degrees=True)
-    fused = fuse([tmesh.Frames(own, one_sided=True) for own in links])
+    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links])
     assert len(fused.value or {}) == 24 * granted
 
 
-@pytest.mark.parametrize("arithmetic", [None, 2, 3, 4])
 @pytest.mark.parametrize("agents", [4, 12, 30])
-def test_frames_that_no_cycle_confirms_are_not_backed(arithmetic, agents):
+def test_frames_that_no_cycle_confirms_are_not_backed(agents):
     truth = Rotation.random(agents, rng=2)
-    right = tmesh.fuse(state_complete(truth), arithmetic=arithmetic)
+    right = tmesh.fuse(state_complete(truth))
     assert right.backed
     assert frame_errors(right.value, truth, range(agents)).max() < 0.1
-    inverted = tmesh.fuse(state_complete(truth, lambda a, b: b * a.inv()), arithmetic=arithmetic)
+    inverted = tmesh.fuse(state_complete(truth, lambda a, b: b * a.inv()))
     assert (inverted.backed, inverted.ambiguous) == (False, True)
 
 
-@pytest.mark.parametrize("arithmetic", [None, 4])
-def test_a_ring_with_a_false_link_is_not_backed_but_a_chain_is(arithmetic):
+def test_a_ring_with_a_false_link_is_not_backed_but_a_chain_is():
     chain = dict.fromkeys(nx.path_graph(9).edges, 10)
-    assert tmesh.fuse(state_yaws(chain), arithmetic=arithmetic).backed
-    assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180}), arithmetic=arithmetic).backed
+    assert tmesh.fuse(state_yaws(chain)).backed
+    assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180})).backed
 
 
 def test_a_trace_changes_nothing_else():
     evidence = draw_mesh(12, 0, 2, "deceive").to_evidence()
-    assert dataclasses.replace(fuse(evidence, trace=True), trace=()) == fuse(evidence)
+    assert dataclasses.replace(tmesh.fuse(evidence, trace=True), trace=()) == tmesh.fuse(evidence)
 
 
 def test_the_golden_model_gives_the_bits_of_the_compiled_one():
     evidence = draw_mesh(6, 0, 1, "deceive-one").to_evidence()
-    assert fuse(evidence, device=GoldenDevice("ulx3s-25f-tensor")) == fuse(evidence)
+    assert tmesh.fuse(evidence, device=GoldenDevice("ulx3s-25f-tensor")) == tmesh.fuse(evidence)
 
 
 @pytest.mark.parametrize("tolerance", [0.01, 1, 90, 180])
 def test_any_tolerance_serves_exact_links(tolerance):
     evidence = [tmesh.Frames(own.links, tolerance) for own in add_group({})]
-    assert len(fuse(evidence).value) == 8
+    assert len(tmesh.fuse(evidence).value) == 8
 
 
 @pytest.mark.slow
@@ -213,8 +212,6 @@ def test_over_a_million_triangles_take_little_memory_and_no_option():
 
 def test_each_limit_on_links_names_the_way_out(monkeypatch):
     evidence = state_complete(Rotation.random(70, rng=0))
-    with pytest.raises(tmesh.InvalidInput, match="not 2,415 for 70; use arithmetic 4"):
-        tmesh.fuse(evidence, arithmetic=3)
     with pytest.raises(tmesh.InvalidInput, match=r"neighbours must be .* 32, not 69"):
         encode_evidence(evidence[0], 0)
     monkeypatch.setattr(frames, "MAX_ROTATIONS", 2414)

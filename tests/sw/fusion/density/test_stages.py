@@ -15,32 +15,33 @@ from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
 
-def record(evidence, arithmetic=4):
-    return fuse(evidence, arithmetic=arithmetic, trace=True).stages
+def record(evidence):
+    return fuse(evidence, trace=True).stages
 
 
-def test_a_sweep_is_the_unitary_step_on_each_link():
-    """On a ring of four, the links take two turns. Arithmetic 1 starts with tan² η = 2."""
+@pytest.mark.parametrize("sweep", [0, 1])
+def test_a_sweep_is_the_unitary_step_on_each_link(sweep):
+    """On a ring of four, the links take two turns. The first sweeps have tan² η = 1."""
     evidence = measure_graph(nx.cycle_graph(4), np.random.default_rng(1)).to_evidence()
-    stages = record(evidence, arithmetic=1)
-    before, after = stages.read_bloch_vectors(common=False)[:2]
+    stages = record(evidence)
+    before, after = stages.read_bloch_vectors(common=False)[sweep : sweep + 2]
     rho = (np.eye(2) + np.einsum("nak,kij->naij", before, PAULI)) / 2
     rotations = dict(zip(stages.links.list_links(), stages.links.rotations / 2**30, strict=True))
     for i, j in [(0, 1), (2, 3), (0, 3), (1, 2)]:
         w, *vector = rotations[i, j]
         u = w * np.eye(2) - 1j * np.tensordot(vector, PAULI, 1)
         swap = np.kron(u, u.conj().T) @ np.eye(4)[[0, 2, 1, 3]]
-        gate = np.sqrt(1 / 3) * np.eye(4) - 1j * np.sqrt(2 / 3) * swap
+        gate = (np.eye(4) - 1j * swap) / np.sqrt(2)
         for axis in range(3):
             joint = gate @ np.kron(rho[i, axis], rho[j, axis]) @ gate.conj().T
             rho[i, axis] = np.einsum("ikjk->ij", joint.reshape(2, 2, 2, 2))
             rho[j, axis] = np.einsum("kikj->ij", joint.reshape(2, 2, 2, 2))
-    assert stages.sweeps[-1] == 32
-    assert np.abs(after - before).max() > 3e-3
+    assert stages.sweeps[:3] == [0, 1, 2]
+    assert np.abs(after - before).max() > 1e-3
     np.testing.assert_allclose(after, np.einsum("naij,kji->nak", rho, PAULI).real, atol=2e-4)
 
 
-@pytest.mark.parametrize("config", ["ulx3s-tensor", "ecpix5-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5", "ecpix5-tensor"])
 def test_the_snapshots_hold_the_states_of_the_device(config):
     class FrozenDevice(ModelDevice):
         def run_sweeps(self, states, links, couplings):
@@ -56,14 +57,16 @@ def test_the_snapshots_hold_the_states_of_the_device(config):
 
 
 def test_coherence_is_the_order_parameter_of_the_agents_axes():
-    """The first guess leaves a ring's gap of 6° on few links. Gossip spreads it evenly."""
-    stages = record(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 6}), arithmetic=1)
-    x_axes = stages.read_bloch_vectors(common=False)[:, :, 0]
-    headings = x_axes[..., 0] + 1j * x_axes[..., 1]
-    phases = np.exp(1j * np.angle(headings[0] / headings[-1]))
+    """One of four agents starts with qubits. Their z axes agree, since the links are planar."""
+    stages = record(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 6}))
+    x_axes = stages.read_bloch_vectors(common=False)[1, :, 0]
+    frames = Rotation.from_quat(stages.frames, scalar_first=True)
+    phases = np.arctan2(x_axes[:, 1], x_axes[:, 0]) - frames.as_rotvec()[:, 2]
+    order = abs(np.exp(1j * phases).mean())
     coherence = stages.measure_coherence()
-    assert 1 - coherence[0] == pytest.approx(2 / 3 * (1 - abs(phases.mean())), rel=0.05)
-    assert 1 - coherence[-1] < (1 - coherence[0]) / 50
+    assert coherence[0] == pytest.approx(1 / 4)
+    assert 1 - coherence[1] == pytest.approx(2 / 3 * (1 - order), rel=0.05)
+    assert 1 - coherence[-1] < (1 - coherence[1]) / 50
 
 
 def test_a_false_link_opens_its_triangles_and_misses_by_the_size_of_the_lie():
@@ -100,7 +103,7 @@ def test_a_false_link_obstructs_its_cycle_by_the_size_of_the_lie():
 
 @pytest.mark.parametrize(("gap", "obstructs"), [(15.9, False), (16.1, True)])
 def test_a_cycle_of_eight_links_may_miss_by_twice_the_tolerance(gap, obstructs):
-    stages = record(state_yaws(dict.fromkeys(nx.path_graph(8).edges, 0) | {(0, 7): gap}), 1)
+    stages = record(state_yaws(dict.fromkeys(nx.path_graph(8).edges, 0) | {(0, 7): gap}))
     (cycle,) = stages.list_cycles(pruned=False)
     assert (len(cycle.agents), cycle.obstructs) == (8, obstructs)
 
@@ -108,7 +111,7 @@ def test_a_cycle_of_eight_links_may_miss_by_twice_the_tolerance(gap, obstructs):
 @pytest.mark.parametrize("seed", range(3))
 def test_the_cycles_are_a_basis_and_compose_the_reported_rotations(seed):
     mesh = draw_mesh(24, seed, 3, "deceive")
-    fused = fuse(mesh.to_evidence(), arithmetic=4, trace=True)
+    fused = fuse(mesh.to_evidence(), trace=True)
     for pruned, links in ((False, fused.links + fused.pruned), (True, fused.links)):
         cycles, graph = fused.stages.list_cycles(pruned=pruned), nx.Graph(links)
         incidence = np.zeros((len(cycles), len(links)))

@@ -134,7 +134,7 @@ def test_frames_that_still_move_are_not_backed(monkeypatch):
     monkeypatch.setitem(vars(THRESHOLDS), "settled_step_ratio", 0)
     monkeypatch.setitem(vars(THRESHOLDS), "max_iterations", 1)
     found, _ = score(mesh := draw("corridor", 300, "random", 0))
-    fused = tmesh.fuse(state_links(mesh.pairs, mesh.rotations), arithmetic=4)
+    fused = tmesh.fuse(state_links(mesh.pairs, mesh.rotations))
     for result in found, fused:
         assert (result.settled, result.backed, result.ambiguous) == (False, False, False)
     assert not Value.decode(fused.verdict.encoded).backed
@@ -143,7 +143,7 @@ def test_frames_that_still_move_are_not_backed(monkeypatch):
 def test_a_trace_has_nested_levels_and_changes_no_bit():
     mesh = draw("square", 200, "random", 0.1)
     evidence = state_links(mesh.pairs, mesh.rotations)
-    plain, traced = (tmesh.fuse(evidence, arithmetic=4, trace=trace) for trace in (False, True))
+    plain, traced = (tmesh.fuse(evidence, trace=trace) for trace in (False, True))
     assert (plain.verdict, plain.operations) == (traced.verdict, traced.operations)
     below = np.arange(len(evidence))
     for level in traced.stages.levels:
@@ -160,7 +160,7 @@ def test_the_chip_takes_all_steps_and_gives_the_digest_of_the_model(config, agen
     mesh = draw("square", agents, "deceive", 0.14)
     evidence = state_links(mesh.pairs, mesh.rotations)
     fused = tmesh.fuse(evidence, device="verilator", config=config)
-    assert fused.verdict == tmesh.fuse(evidence, arithmetic=4).verdict
+    assert fused.verdict == tmesh.fuse(evidence).verdict
     assert fused.host_operations["partial_trace"] == fused.host_operations["jacobi"] == 0
 
 
@@ -189,7 +189,7 @@ def test_only_the_scan_of_a_room_with_few_false_links_is_backed(name):
         )
     found, fused = (
         tmesh.find_frames(pairs, turns),
-        tmesh.fuse(state_links(pairs, turns), arithmetic=4),
+        tmesh.fuse(state_links(pairs, turns)),
     )
     assert found.backed == fused.backed == (name == "hotel1")
     if found.backed:

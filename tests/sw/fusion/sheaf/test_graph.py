@@ -25,10 +25,6 @@ def test_parts_and_distances_are_those_of_networkx(graph: Graph, oracle: nx.Grap
     assert diameter / 2 <= graph.estimate_diameter(part[0]) <= diameter
 
 
-def test_each_triangle_appears_once(graph: Graph, oracle: nx.Graph) -> None:
-    assert 3 * len(list(graph.walk_triangles())) == sum(nx.triangles(oracle).values())
-
-
 def test_links_of_one_colour_share_no_agent(graph: Graph, oracle: nx.Graph) -> None:
     colours = graph.colour_links()
     for colour in set(colours):

@@ -1,4 +1,4 @@
-"""The search of arithmetic 3: how it trusts links, and which attempt it keeps."""
+"""The search for poses: how it trusts links, and which attempt it keeps."""
 
 import itertools
 

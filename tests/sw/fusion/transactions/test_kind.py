@@ -9,7 +9,6 @@ import pytest
 from tests.sw.fusion.transactions.test_promises import draw_beliefs, fuse_beliefs
 from tests.sw.fusion.vectors import EVIDENCE
 from tmesh import InvalidInput, NotSupported, Transaction, fuse, open_device
-from tmesh.core.config import ARITHMETICS
 from tmesh.fusion import Ruling, Value, check_report, encode_evidence
 from tmesh.fusion.plain import describe_evidence, parse_evidence
 
@@ -67,13 +66,9 @@ def test_the_bytes_are_those_of_the_manual():
         Value.decode(b"\x82\x01\x03pay\x03")
 
 
-@pytest.mark.parametrize(
-    "options",
-    [{"arithmetic": version} for version in ARITHMETICS]
-    + [{"config": name} for name in ("default", "narrow", "icebreaker", "ulx3s-25f-trail")],
-)
-def test_no_arithmetic_or_configuration_changes_a_bit(options):
-    assert fuse_beliefs(CLOSE_VOTE, **options) == fuse_beliefs(CLOSE_VOTE)
+@pytest.mark.parametrize("config", ["default", "narrow", "icebreaker", "ulx3s-25f-trail"])
+def test_no_configuration_changes_a_bit(config):
+    assert fuse_beliefs(CLOSE_VOTE, config=config) == fuse_beliefs(CLOSE_VOTE)
 
 
 def test_the_close_votes_of_the_test_vectors_lie_on_both_sides_of_the_limit():

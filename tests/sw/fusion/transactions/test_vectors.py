@@ -55,7 +55,7 @@ def passes_vectors():
         for vector in vectors:
             reports = dict(enumerate(map(bytes.fromhex, vector["reports"])))
             value = collapse(reports, len(reports), vector["faults"], device).verdict
-            if value.digest.hex() != vector["arithmetic 5"]["digest"]:
+            if value.digest.hex() != vector["digest"]:
                 return False
     return True
 

@@ -1,30 +1,26 @@
-"""Frames in arithmetic 3 are right, also on graphs without triangles."""
+"""Frames are right on graphs with few triangles, and among colluders."""
 
 import networkx as nx
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tests.sw.fusion.builders import stand_at, state_yaws, to_poses
-from tmesh import Frames, fuse, open_device
-from tmesh.fusion import Value, synchronisation
-from tmesh.fusion.averaging import average_rotations
-from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.search import search_poses
+from tests.sw.fusion.builders import state_yaws
+from tmesh import Frames, fuse
+from tmesh.fusion import Value
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
 
-def fuse_headings(headings, links, false_link=None, faults=None):
+def fuse_headings(headings, links, false_link=None):
     """Fuse exact links, but for one that is 90° off. Also return each agent's error in degrees."""
     truth, stated = Rotation.from_euler("z", headings[:, None]), [{} for _ in headings]
     for i, j in links:
         lie = Rotation.from_euler("z", np.pi / 2 * ((i, j) == false_link))
         stated[i][j] = lie * truth[i] * truth[j].inv()
-    fused = fuse([Frames(links, one_sided=True) for links in stated], faults, arithmetic=3)
-    return fused, frame_errors(fused.value, truth, range(len(headings)))
+    fused = fuse([Frames(links, one_sided=True) for links in stated])
+    return fused, frame_errors(fused.value or {}, truth, range(len(headings)))
 
 
 @pytest.mark.parametrize("false_link", [(7, 98), (22, 73)])
@@ -53,7 +49,7 @@ def test_a_ring_with_a_false_link_is_ambiguous_and_not_backed():
 def test_honest_noise_prunes_nothing_and_comes_near_least_squares(shape):
     ring = measure_graph(nx.cycle_graph(60), np.random.default_rng(0))
     mesh = ring if shape == "ring" else draw_mesh(64, 0)
-    fused = fuse(mesh.to_evidence(), arithmetic=3)
+    fused = fuse(mesh.to_evidence())
     solutions = fused.value, solve_least_squares(average_ends(mesh.links))
     ours, best = (np.linalg.norm(frame_errors(s, mesh.truth, mesh.honest)) for s in solutions)
     assert (fused.contested, len(fused.value)) == (False, len(mesh.honest))
@@ -64,7 +60,7 @@ def test_honest_noise_prunes_nothing_and_comes_near_least_squares(shape):
 def test_nine_colluders_turn_no_honest_agent(lie):
     for seed in range(3):
         mesh = draw_mesh(64, seed, 9, lie)
-        errors = frame_errors(fuse(mesh.to_evidence(), arithmetic=3).value, mesh.truth, mesh.honest)
+        errors = frame_errors(fuse(mesh.to_evidence()).value, mesh.truth, mesh.honest)
         assert len(errors) >= 52
         assert errors.max() < 8
 
@@ -84,41 +80,17 @@ def test_random_statements_never_raise(tolerance):
             )
             for i in range(count)
         ]
-        verdict = fuse(evidence, arithmetic=3, trace=True).verdict
+        verdict = fuse(evidence, trace=True).verdict
         assert Value.decode(verdict.encoded) == verdict
 
 
 def test_a_link_that_the_caller_changes_afterwards_counts():
     evidence = [Frames({1 - author: Rotation.identity()}) for author in range(2)]
     evidence[0].links[1] = Rotation.from_euler("z", 1)
-    assert fuse(evidence, arithmetic=3).unmatched == ((0, 1),)
-
-
-def test_gossip_survives_axes_that_overflow():
-    ends = np.array([np.arange(40), (np.arange(40) + 1) % 40])
-    half_turns = np.repeat([[0.0], [1.0], [0.0], [0.0]], 40, axis=1)
-    links = Links(40, ends, half_turns, np.zeros((2, 3, 40)), *np.ones((2, 40)))
-    device = open_device("model", "ecpix5-map")
-    device.run_pauli_sweeps = lambda axes, *_: np.full_like(axes, -(2**17))
-    rotations = average_rotations(links, half_turns, CountingCore(device), None)
-    assert np.linalg.norm(rotations, axis=0) == pytest.approx(1)
-
-
-def test_an_attempt_blames_both_ends_of_a_false_link_and_twice_the_end_with_more(monkeypatch):
-    blames = []
-
-    def search(links, trusts, blame):
-        blames.extend(blame(to_poses(stand_at(*[(0, 0, 0)] * 8))).tolist())
-        return search_poses(links, trusts, blame)
-
-    monkeypatch.setattr(synchronisation, "search_poses", search)
-    false = [(0, 2), (1, 2), (2, 3), (4, 5)]
-    yaws = dict.fromkeys(nx.complete_graph(8).edges, 0) | dict.fromkeys(false, 90)
-    fuse(state_yaws(yaws), arithmetic=3)
-    assert blames == [1, 1, 2, 1, 2, 1, 0, 0]
+    assert fuse(evidence).unmatched == ((0, 1),)
 
 
 def test_an_agent_between_two_contradictory_links_gets_no_frame():
     yaws = dict.fromkeys(nx.complete_graph(4).edges, 0) | {(0, 4): 0, (1, 4): 90}
-    fused = fuse(state_yaws(yaws), faults=1, arithmetic=3)
+    fused = fuse(state_yaws(yaws), faults=1)
     assert (list(fused.value), fused.ambiguous, fused.backed) == ([0, 1, 2, 3], False, True)
