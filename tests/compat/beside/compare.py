@@ -5,9 +5,9 @@ protection levels, covariances and named liars. A few lie at a threshold and cha
 1 % of each sort may be lost, and a fifth of one mission's. Wrong ones may grow by 1 % too.
 False suspects are too rare for such a share alone, so their growth must also be beyond chance.
 
-Each mesh goes through `fuse` in arithmetic 4 and `find_frames`. It fails if it loses 5 % of
-its right, backed frames, backs 1 % of new wrong ones, or errs 1.5 times as much. For the sum of a
-family, these limits are 1 %, 0.1 % and 1.05.
+Each mesh goes through `fuse` and `find_frames`. It fails if it loses 5 % of its right, backed
+frames, backs 1 % of new wrong ones, or errs 1.5 times as much. For the sum of a family,
+these limits are 1 %, 0.1 % and 1.05.
 """
 
 import argparse
@@ -28,7 +28,7 @@ from tests.compat.beside.missions import draw_mission
 from tests.sources import archive_sources
 from tmesh.support.files import cache_folder
 
-LAST_RELEASE = "87078b20"
+LAST_RELEASE = "c0e38198"
 
 #: The folders with the packages that the programs use. Releases up to 0.12.0 have only the first.
 HOST_FOLDERS = "sw", "extras/robots", "extras/legacy"

@@ -1,4 +1,4 @@
-"""Programs that find frames in arithmetic 4, with any release from ba513708 on.
+"""Programs that find frames with any release that has the present method.
 
 As a script, this solves the meshes of the given seeds, and prints a line of JSON for each. By
 program and agent, that has the backed frames as quaternions (w, x, y, z).
@@ -20,15 +20,18 @@ from tmesh.cli.main import main
 
 BackedFrames = dict[str, list[float]]
 
+#: Up to 0.13.0, a release computes the present method only if it is named.
+ARITHMETIC = 5
+
 
 def run_programs(mesh: SeededMesh) -> dict[str, BackedFrames]:
-    """Run `fuse`, and `find_frames` if the release has it. Repeats reach `fuse` only in a file."""
-    outputs = {"fuse": call_command(mesh) if mesh.family == "repeated rows" else call_fuse(mesh)}
-    if hasattr(tmesh, "find_frames"):
-        result = tmesh.find_frames(mesh.pairs, mesh.rotations)
-        agents = np.flatnonzero(result.granted & result.backed).tolist()
-        outputs["find_frames"] = list_frames({agent: result.frames[agent] for agent in agents})
-    return outputs
+    """Run `fuse` and `find_frames`. Repeats reach `fuse` only in a file."""
+    result = tmesh.find_frames(mesh.pairs, mesh.rotations, arithmetic=ARITHMETIC)
+    agents = np.flatnonzero(result.granted & result.backed).tolist()
+    return {
+        "fuse": call_command(mesh) if mesh.family == "repeated rows" else call_fuse(mesh),
+        "find_frames": list_frames({agent: result.frames[agent] for agent in agents}),
+    }
 
 
 def list_frames(frames: dict[int, Rotation]) -> BackedFrames:
@@ -39,7 +42,7 @@ def call_fuse(mesh: SeededMesh) -> BackedFrames:
     links: list[dict[int, Rotation]] = [{} for _ in range(len(mesh.truth))]
     for (i, j), rotation in zip(mesh.pairs.tolist(), mesh.rotations, strict=True):
         links[i][j] = rotation
-    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links], arithmetic=4)
+    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links], arithmetic=ARITHMETIC)
     return list_frames((fused.backed and fused.value) or {})
 
 
@@ -48,7 +51,7 @@ def call_command(mesh: SeededMesh) -> BackedFrames:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         np.savetxt("links.g2o", np.c_[mesh.pairs, mesh.rotations.as_quat()], edge)
         with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
-            if main(["fuse", "links.g2o", "--arithmetic", "4", "--json", "out.json"]):
+            if main(["fuse", "links.g2o", f"--arithmetic={ARITHMETIC}", "--json", "out.json"]):
                 return {}
         (result,) = json.loads(Path("out.json").read_bytes())["results"]
     frames = (result["backed"] and result["value"]) or {}
