@@ -10,7 +10,7 @@ from tmesh.fusion.blocks.agenda import Agenda, SignedTransfer
 from tmesh.fusion.blocks.header import BlockHeader
 from tmesh.fusion.blocks.kind import LedgerBlock
 from tmesh.fusion.blocks.versions import VERSIONS
-from tmesh.fusion.transactions.stages import ABORT, COMMIT
+from tmesh.fusion.transactions.stages import ABORT
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import name_slot
@@ -34,23 +34,23 @@ def sign_blocks(
 ) -> list[SlotCertificate]:
     """Certify consecutive blocks that list and commit `entries`, given the keys of all agents.
 
-    The first block takes its parent and its verdicts from `first_header`. With vouching, each block
-    marks all its entries. Otherwise the next one commits them.
+    The first block takes its parent and its verdicts from `first_header`. Each block marks all its
+    entries as vouched for.
     """
     version = genesis.ledger_version
-    kind, is_marked = KINDS[VERSIONS[version].kind], VERSIONS[version].max_vouched > 0
+    kind = KINDS[VERSIONS[version].kind]
     starts = range(0, len(entries), _ENTRIES_PER_BLOCK)
     agendas = [Agenda(tuple(entries[start : start + _ENTRIES_PER_BLOCK])) for start in starts]
     tip, verdicts = first_header.parent, first_header.verdicts
     certificates = []
-    for number, agenda in enumerate(agendas if is_marked else [*agendas, Agenda()], first_slot):
+    for number, agenda in enumerate(agendas, first_slot):
         size = len(agenda.entries)
-        marks = (1 << size) - 1 if is_marked else 0
+        marks = (1 << size) - 1
         header = BlockHeader(tip, verdicts, agenda.root, size, marks, version)
         value = Value.from_answer(kind, LedgerBlock(header, agenda), backed=True)
         certificates.append(sign_certificate(genesis, signers, name_slot(team, number), value))
         tip = build_tip(header, value.digest)
-        verdicts = (ABORT if is_marked else COMMIT,) * size
+        verdicts = (ABORT,) * size
     return certificates
 
 

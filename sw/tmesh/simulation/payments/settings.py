@@ -24,7 +24,7 @@ class PaymentSettings(Settings):
     """Payments a second in each team."""
     crossing: Probability = 0.1
     """Share of the payments that go to a neighbouring team, which is one with common members. Among
-    disjoint teams, it is one with a link, unless a scenario of version 1 lists these teams."""
+    disjoint teams, it is one with a link."""
     distant: Probability = 0.0
     """Share of the payments that go to a team beyond the neighbouring ones, if there is one."""
     coins: Annotated[int, Field(ge=1, le=1000)] = 1
@@ -40,7 +40,7 @@ class PaymentSettings(Settings):
     """Number of times that an agent signs one coin over to two payees."""
     follow: Literal["all", "own"] | None = None
     """Whether an agent keeps and passes on the blocks of `all` teams, or only of its `own`. By
-    default it follows all, except in a ledger of version 2 with over eight teams."""
+    default it follows all, unless there are over eight teams."""
     team_liars: str = ""
     """Kind of Byzantine agent, such as `mute`, of which each team gets as many as it tolerates.
     They are drawn so that its honest members stay connected."""
