@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 import tmesh
 from tests.sw.node.handover.test_handover import certify_offline
 from tests.sw.node.handover.test_hostile_handover import sign_approvals, sign_rounds_lock
-from tests.sw.node.swarms import InlineClock, make_swarm
+from tests.sw.node.swarms import InlineClock, make_rounds_swarm, make_swarm
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.sections import Slot, SlotCertificate
@@ -28,6 +28,7 @@ from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import encode_evidence
 from tmesh.fusion.plain import parse_evidence
+from tmesh.node.catch_up import VERSION
 from tmesh.node.control import Control
 from tmesh.node.handover.seal import Seal
 from tmesh.node.home import SETTINGS, Home
@@ -37,8 +38,6 @@ from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys
 from tmesh.payments import Output, Transfer
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.agent.message import VERSION
-from tmesh_legacy.rounds.rules import RULES
 
 from .test_parsers import BOMBS, RUNS, inputs, limited
 
@@ -108,7 +107,7 @@ class Bench:
     """Node 0 of a swarm with a team. It has the swarm's seals, and awaits the team's."""
 
     def __init__(self, place, runner, stack):
-        self.runner, self.folders = runner, make_swarm(place / "sections", rules=RULES)
+        self.runner, self.folders = runner, make_rounds_swarm(place / "voted")
         self.rounds_lock = sign_rounds_lock(self.list_signers(), b"old", ("a", "b"))
         certify_offline(
             self.folders, self.folders, SectionRules(teams=[Team(prefix="c/", agents=(1,))])
@@ -117,7 +116,7 @@ class Bench:
         certify_offline(self.folders, self.folders, None)
         self.swarm = Home(self.folders[0]).swarm
         self.node = self.start_node(self.folders[0], stack)
-        self.rounds_node = self.start_node(make_swarm(place / "rounds", rules=RULES)[0], stack)
+        self.migrated_node = self.start_node(make_rounds_swarm(place / "migrated")[0], stack)
         self.ledger_node = self.start_node(make_swarm(place / "ledger", ledger=True)[0], stack)
         folder, neighbour, *_ = make_swarm(place / "multicast")
         self.multicast_neighbour = Home(neighbour).signer
@@ -150,11 +149,11 @@ class Bench:
 
     def check_nodes(self):
         self.runner.run(asyncio.sleep(0.002))
-        for node in (self.node, self.rounds_node, self.multicast_node, self.ledger_node):
+        for node in (self.node, self.migrated_node, self.multicast_node, self.ledger_node):
             assert not node._host.stopped.done(), node._host.stopped.result()
 
     def deliver_message(self, message):
-        for node in (self.node, self.rounds_node):
+        for node in (self.node, self.migrated_node):
             self.runner.get_loop().call_soon(node._host.read, 1, message)
         self.check_nodes()
 
@@ -175,7 +174,7 @@ class Bench:
                 async with asyncio.timeout(0.001):
                     await Control(node, self.folders[0])._serve(reader, writer)
 
-        for node in (self.node, self.rounds_node, self.ledger_node):
+        for node in (self.node, self.migrated_node, self.ledger_node):
             self.runner.run(await_reply(node))
         self.check_nodes()
 

@@ -10,13 +10,14 @@ from hypothesis import strategies as st
 
 from tmesh.node.storage import Journal
 from tmesh.node.storage.journal import stored
+from tmesh.node.storage.journal_reader import describe_journal
+from tmesh.node.storage.library_files import read_keys, verify_file
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.first_release.library_files import describe_library_journal, verify_library_file
-from tmesh_legacy.first_release.states_file import read_bloch_vectors
 
 #: Inputs of each format; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "30"))
 RECORD = Path(__file__).parents[1] / "compat" / "e2e02b9"
+KEYS = read_keys("simulated:4:5")
 
 
 @st.composite
@@ -26,16 +27,12 @@ def damage(draw, data):
 
 
 def read_in_every_way(path):
-    for read in (
-        read_bloch_vectors,
-        describe_library_journal,
-        lambda path: verify_library_file(path, "simulated:4:5"),
-    ):
+    for read in lambda path: list(describe_journal(path)), lambda path: verify_file(path, KEYS):
         with contextlib.suppress(InvalidInput):
             read(path)
 
 
-@pytest.mark.parametrize("name", ["dock.cert", "meeting.event", "run.json", "states.csv"])
+@pytest.mark.parametrize("name", ["dock.cert", "meeting.event", "run.json"])
 @settings(max_examples=RUNS)
 @given(data=st.data())
 def test_a_damaged_file_is_read_or_refused(name, tmp_path_factory, data):

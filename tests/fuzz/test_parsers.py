@@ -6,7 +6,6 @@ with parts of their CBOR tree replaced, valid ones with bytes changed, and bytes
 
 import atexit
 import contextlib
-import dataclasses
 import io
 import os
 import resource
@@ -26,7 +25,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Act, Certificate, Vote
+from tests.sw.node import stored_rounds
+from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.reconciliation import Reconciler
@@ -41,30 +41,12 @@ from tmesh.node.cards import link_key
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.exchange import Exchange
 from tmesh.node.network.parts import WHOLE, Receiver, Sender
-from tmesh.node.storage import Journal
+from tmesh.node.storage import Journal, rounds_records
+from tmesh.node.storage.records import stored
 from tmesh.simulation.campaigns import Store
 from tmesh.simulation.studies.study import Study
 from tmesh.simulation.swarm import Scenario, tables
 from tmesh.support.errors import FileError, InvalidInput, InvalidMessage, TMeshError
-from tmesh_legacy.ledger import Equivocation, Event, Kind, Ledger
-from tmesh_legacy.rounds.agent import (
-    Agent,
-    Compute,
-    Effect,
-    Persist,
-    Proof,
-    Send,
-    SetTimer,
-    Statement,
-    evaluate,
-    message,
-)
-from tmesh_legacy.rounds.agent.opinion import Opinions
-from tmesh_legacy.rounds.agent.proof import Kind as Fraud
-from tmesh_legacy.rounds.agent.records import Record, RecordKind
-from tmesh_legacy.rounds.decision import Decision
-from tmesh_legacy.rounds.rules import SwarmRules
-from tmesh_legacy.rounds.voter import Summary, Voter, pack, unpack
 
 #: Inputs of each parser; `make fuzz` sets it.
 RUNS = int(os.environ.get("TMESH_FUZZ", "150"))
@@ -79,79 +61,12 @@ FOLDER = Path(_kept.name)
 
 N = 4
 KEYS, SIGNERS = KeySet.simulated(N, 0)
-SWARM = Genesis(KEYS, 1, None, SwarmRules(k=2))
-SLOT = Decision.of_all(b"landing pad 3", N)
-VOTES = [Vote(Act.ENTER, 1, 0), Vote(Act.ATTEST, 1, 1), Vote(Act.COMMIT, 1, 1)]
-SIGNED = {vote: {s.author: SLOT.sign(s, vote) for s in SIGNERS} for vote in VOTES}
-COMMITS = {s.author: SLOT.sign(s, VOTES[2]) for s in SIGNERS}
-CERTIFICATE = Certificate.of(SLOT, VOTES[2], COMMITS)
-SUMMARY = Summary(((VOTES[0], 7), (VOTES[1], 3)))
+SWARM = Genesis(KEYS, 1, [(0, 1)], rounds_table=stored_rounds.RULES)
+CERTIFICATE = stored_rounds.certify(SIGNERS, b"landing pad 3", ["no", "yes"], 1)
+IDS = [bytes([number]) * 32 for number in range(6)]
 
-
-def chain() -> list[Event]:
-    """Events of all agents, each of which cites others."""
-    ledger = Ledger(KEYS)
-    events: list[Event] = []
-    for turn in range(6):
-        used = events[-2:]
-        events.append(ledger.next(SIGNERS[turn % N], Kind.STATEMENT, SLOT.id, used, bytes([turn])))
-    return events
-
-
-EVENTS = chain()
-LEDGERS = [Ledger(KEYS), Ledger(KEYS)]
-TWINS = [
-    one.next(SIGNERS[0], Kind.STATEMENT, SLOT.id, (), payload)
-    for one, payload in zip(LEDGERS, (b"left", b"right"), strict=True)
-]
-PROOF = Equivocation(*sorted(TWINS, key=lambda event: event.id))
-
-
-def agents() -> tuple[list[bytes], list[bytes]]:
-    """Messages and records of agents that settle one decision."""
-    swarm = [Agent(SWARM, signer) for signer in SIGNERS]
-    sent, kept, queue = list[bytes](), list[bytes](), list[tuple[int, Effect]]()
-    for number, agent in enumerate(swarm):
-        queue += [(number, one) for one in agent.open(SLOT, [0.9, 0.1])]
-    timers = list[tuple[int, tuple[bytes, int]]]()
-    while (queue or timers) and len(sent) < 120:
-        if not queue:
-            number, timer = timers.pop(0)
-            queue += [(number, one) for one in swarm[number].expire(timer)]
-            continue
-        number, effect = queue.pop(0)
-        match effect:
-            case Send(to, message):
-                sent.append(message)
-                queue += [(to, one) for one in swarm[to].receive(message)]
-            case Persist(record) if number == 1:
-                kept.append(record)
-            case SetTimer(_, timer):
-                timers.append((number, timer))
-            case Compute(token, works, claimed):
-                results = evaluate(works, SWARM.rules.f)
-                if claimed is not None:
-                    results = [a == b for a, b in zip(results, claimed, strict=True)]
-                queue += [(number, one) for one in swarm[number].computed(token, results)]
-    return sent, kept
-
-
-def fraud(stated: list[Statement]) -> Proof:
-    """A second statement of the first round, beside a true one."""
-    author = SIGNERS[stated[0].author].within(SWARM.id)
-    z = Opinions.opening((1,))
-    other = dataclasses.replace(stated[0], opinions=z).signed(author)
-    pair = sorted([stated[0], other], key=lambda one: one.id)
-    return Proof(Fraud.EQUIVOCATION, SLOT, tuple(pair))
-
-
-SENT, KEPT = agents()
-STATED = [
-    Statement.decode(one.body)
-    for one in map(Record.decode, KEPT)
-    if one.kind == RecordKind.STATEMENT
-]
-FRAUD = fraud(STATED)
+#: A stored journal of *rounds* with an open decision.
+JOURNAL = next((Path(__file__).parents[1] / "released/28025b9/testnet/3").glob("*.journal"))
 
 
 def npz(**arrays: np.ndarray[Any, Any]) -> bytes:
@@ -165,25 +80,6 @@ def frames() -> list[bytes]:
     data = Frame(FrameKind.DATA, 1, 2, 3, 4, words, last, link=64)
     reset = Frame(FrameKind.RESET, 1, 0, 0, 9, words[:0], last[:0], link=64)
     return [encode(data), encode(reset), encode(reset) + encode(data)]
-
-
-def journal(write: Callable[[Journal], None]) -> bytes:
-    """The bytes of a journal."""
-    path = FOLDER / "made.journal"
-    path.unlink(missing_ok=True)
-    with Journal(path) as kept:
-        write(kept)
-    return path.read_bytes()
-
-
-def votes_kept(kept: Journal) -> None:
-    voter = Voter(SLOT, KEYS, SIGNERS[0], journal=kept)
-    voter.collapsed(1)
-    voter.hear(SIGNED)
-
-
-def events_kept(kept: Journal) -> None:
-    Ledger(KEYS, journal=kept).merge(EVENTS)
 
 
 def in_file(name: str, read: Callable[[Path], object]) -> Callable[[bytes], object]:
@@ -238,16 +134,10 @@ def replied(data: bytes) -> object:
     return EngineClient(CONFIGS["default"], 12, exchange).observe(np.array([0, 1]))
 
 
-def heard(data: bytes) -> object:
-    """Votes of others, with whatever signatures, by an agent that counts them."""
-    return Voter(SLOT, KEYS, SIGNERS[0]).hear(unpack(data))
-
-
-def told(data: bytes) -> object:
-    """A message to an agent in the middle of a decision."""
-    agent = Agent(SWARM, SIGNERS[0])
-    agent.open(SLOT, [0.9, 0.1])
-    return agent.receive(data)
+def read_rounds_record(record: bytes) -> object:
+    if rounds_records.is_of_rounds(record):
+        return rounds_records.describe_record(record), rounds_records.read_quorum(record)
+    return None
 
 
 def datagrams() -> tuple[list[bytes], Callable[[bytes], object]]:
@@ -293,26 +183,12 @@ Parser = tuple[list[bytes], Callable[[bytes], object], type[Exception]]
 def parsers() -> dict[str, Parser]:
     scenario = (
         b"agents = 12\nchannel = 'wifi'\ntopology = {kind = 'ring', radius = 0.5}\n"
-        b"rules = {k = 3, kappa = 8}\nbyzantine = {mute = 1, flip = [3]}\n"
+        b"rules = {window = 3, witnesses = 2}\nbyzantine = {mute = 1, stubborn = [3]}\n"
         b"partitions = [{start = 0.0, end = 1.5, groups = [[0, 1], [2]]}]\n"
-        b"[[subsets]]\nname = 'a'\nagents = [0, 1, 2]\n"
+        b"[question]\nkind = 'point'\n"
     )
     chances = np.array([[0.2, 0.8], [0.5, 0.5], [1.0, 0.0]])
     return {
-        "event": ([one.encoded for one in EVENTS], Event.decode, InvalidInput),
-        "admission": (
-            [one.encoded for one in EVENTS],
-            lambda data: Ledger(KEYS).append(Event.decode(data)),
-            InvalidInput,
-        ),
-        "equivocation": ([PROOF.encoded], Equivocation.decode, InvalidInput),
-        "votes": ([pack(SIGNED), pack({VOTES[0]: SIGNED[VOTES[0]]})], unpack, InvalidInput),
-        "voter": ([pack(SIGNED), pack({VOTES[0]: SIGNED[VOTES[0]]})], heard, InvalidInput),
-        "summary": (
-            [Summary(((VOTES[0], 7), (VOTES[1], 3))).encoded],
-            Summary.decode,
-            InvalidInput,
-        ),
         "certificate": ([CERTIFICATE.encoded], Certificate.decode, InvalidInput),
         "verification": (
             [CERTIFICATE.encoded],
@@ -320,28 +196,16 @@ def parsers() -> dict[str, Parser]:
             InvalidInput,
         ),
         "reconciliation": (
-            [Reconciler(one.id for one in EVENTS[:4]).open()],
-            Reconciler([one.id for one in EVENTS]).answer,
+            [Reconciler(IDS[:4]).open()],
+            Reconciler(IDS).answer,
             InvalidMessage,
         ),
         "journal": (
-            [journal(events_kept), journal(votes_kept)],
+            [JOURNAL.read_bytes()],
             in_file("read.journal", opened(lambda kept: kept.records)),
             InvalidInput,
         ),
-        "journal of a ledger": (
-            [journal(events_kept)],
-            in_file("ledger.journal", opened(lambda kept: Ledger(KEYS, journal=kept))),
-            InvalidInput,
-        ),
-        "journal of a voter": (
-            [journal(votes_kept)],
-            in_file(
-                "voter.journal",
-                opened(lambda kept: Voter(SLOT, KEYS, SIGNERS[0], journal=kept)),
-            ),
-            InvalidInput,
-        ),
+        "record of rounds": (stored(JOURNAL), read_rounds_record, InvalidInput),
         "frames": (frames(), fed, InvalidInput),
         "datagram of a board": (board_datagrams(), read_with_crc, InvalidInput),
         "replies": ([REPLIES.tobytes()], replied, TMeshError),
@@ -378,17 +242,8 @@ def parsers() -> dict[str, Parser]:
             InvalidInput,
         ),
         "genesis": (
-            [Genesis(KEYS, 1).encoded, Genesis(KEYS, 1, [(0, 1)], SwarmRules(k=2)).encoded],
+            [Genesis(KEYS, 1).encoded, SWARM.encoded],
             Genesis.decode,
-            InvalidInput,
-        ),
-        "statement": ([one.encoded for one in STATED], Statement.decode, InvalidInput),
-        "proof": ([FRAUD.encoded], lambda data: Proof.decode(data).verify(SWARM), InvalidInput),
-        "agent's message": (SENT, message.decode, InvalidInput),
-        "agent": (SENT, told, InvalidInput),
-        "agent's record": (
-            KEPT,
-            lambda data: Agent(SWARM, SIGNERS[1], records=[data]).start(),
             InvalidInput,
         ),
         "campaign": (
@@ -405,13 +260,7 @@ def parsers() -> dict[str, Parser]:
 
 
 #: The bytes of a parsed value, for parsers of messages.
-ENCODERS: dict[str, Callable[[Any], bytes]] = {
-    "votes": pack,
-    **dict.fromkeys(
-        ("event", "equivocation", "summary", "certificate", "statement"),
-        lambda value: value.encoded,
-    ),
-}
+ENCODERS: dict[str, Callable[[Any], bytes]] = {"certificate": lambda value: value.encoded}
 
 HOSTILE = st.one_of(
     st.none(),
@@ -519,12 +368,11 @@ def limited() -> Iterator[None]:
 PARSERS = parsers()
 
 #: Parsers that leave out what they cannot use.
-DROPPING = ("frames", "datagram of a board", "voter", "agent", "datagram", "content of a datagram")
+DROPPING = ("frames", "datagram of a board", "datagram", "content of a datagram")
 NAMES = list(PARSERS)
 
 
 @pytest.mark.parametrize("name", NAMES)
-@pytest.mark.slow_cases(name=["voter", "journal of a voter", "journal of a ledger"])  # legacy
 def test_a_parser_raises_only_what_it_declares(name: str) -> None:
     valid, parse, declared = PARSERS[name]
     for data in valid:

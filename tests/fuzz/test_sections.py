@@ -31,15 +31,15 @@ from .test_parsers import RUNS
 
 LIAR, VICTIM, *OTHERS = (find_proposer(PAD, 0b1111, epoch) for epoch in range(2, 6))
 
-RUN = Swarm(hashed_proposals=True)
+RUN = Swarm()
 RUN.open_slot([Point([1]), Point([2]), "east", None])
 RUN.run_until(1)
 FINAL = RUN.hosts[0].agent.certificates[PAD.id]
 LOCK = RUN.sign_certificate([LIAR, *OTHERS], Topic(Form.ATTEST, 1), FINAL.verdict)
 SECTION = sorted(RUN.collect_sent(OPENINGS))
 PROOF = prove_fraud(SECTION[3], RUN.sign_opening(3, "west"))
-PROPOSALS = [encode_proposal(proposal) for proposal in (LOCK, SECTION, [*SECTION[:3], PROOF])]
-PROPOSALS.append(encode_proposal(Listing.of_section([*SECTION[:3], PROOF])))
+LISTINGS = [Listing.of_section(section) for section in (SECTION, [*SECTION[:3], PROOF])]
+PROPOSALS = [encode_proposal(proposal) for proposal in (LOCK, *LISTINGS)]
 EXHIBITS = [wrap_exhibit(item, 2) for item in (SECTION[0], PROOF)]
 ENTRIES = [RUN.sign_item(author, Topic(Form.ENTER, 2)) for author in OTHERS]
 MESSAGES = [
@@ -75,7 +75,7 @@ def deliver_note(note: bytes) -> None:
 
 def deliver_message(message: bytes) -> None:
     """Give a message to an agent before it holds the slot, and again in the liar's epoch."""
-    swarm = Swarm(scripted=[LIAR, *OTHERS], hashed_proposals=True)
+    swarm = Swarm(scripted=[LIAR, *OTHERS])
     swarm.call(VICTIM, "receive", message, LIAR)
     swarm.inject_gossip(LIAR, VICTIM, *SECTION, *ENTRIES)
     swarm.call(VICTIM, "receive", message, LIAR)
@@ -85,7 +85,7 @@ def deliver_message(message: bytes) -> None:
 
 def deliver_frame(frame: bytes) -> None:
     """Give a frame to an agent before it holds the slot, while it does, and once it is final."""
-    swarm = RadioSwarm(scripted=[LIAR, *OTHERS], hashed_proposals=True)
+    swarm = RadioSwarm(scripted=[LIAR, *OTHERS])
     for items, certificate in (([*SECTION, *ENTRIES], b""), ([], FINAL.encoded)):
         swarm.call(VICTIM, "receive", frame, LIAR)
         swarm.run_until(swarm.now + 0.1)

@@ -40,18 +40,19 @@ from tmesh.node.storage.journal import Journal
 from tmesh.node.warm_up import compile_fusion
 from tmesh.simulation.network import GilbertElliott, Medium
 from tmesh.support.errors import InvalidInput, LinkError
-from tmesh_legacy.rounds.agent import Agent
-from tmesh_legacy.rounds.agent.message import parts
-from tmesh_legacy.rounds.rules import RULES
 
+from . import stored_rounds
 from .slot_oracle import Council, SlotOracle
 
 #: Simulated seconds of each spell of perturbations, and of the longest wait after it.
 TROUBLE, PATIENCE = 1.0, 120.0
 
-#: Faults that count against f: of the machine, lies in both protocols, and lies of *sections*.
-MISHAPS, LIES = ("twin", "twin", "restored", "torn"), ("stubborn", "equivocate", "mute")
-SECTION_LIES = ("evidence", "black-hole", "garbage", "selective", "censor", "hide-lock")
+#: Faults that count against f: those of the machine, and lies.
+MISHAPS = "twin", "twin", "restored", "torn"
+LIES = (
+    *("stubborn", "equivocate", "mute", "evidence", "black-hole"),
+    *("garbage", "selective", "censor", "hide-lock"),
+)
 
 SECTION_RULES = SectionRules(window=0.5, delta=0.1, beat=0.1)
 CHANNEL = 'channel = {model = "cuts", minimum = 0.002, spread = 0.003, loss = 0.05}'
@@ -135,6 +136,8 @@ class Run:
         self.changes = self.rng.choice([0, 1, 1, 1, 2])
         #: The swarm file of each generation.
         self.swarms = [self.make_swarm()]
+        #: The number of generations that end without a vote.
+        self.migrations = int(self.swarms[0].sections is None)
 
     # Machines
 
@@ -153,9 +156,9 @@ class Run:
     def make_swarm(self) -> Swarm:
         rng, rules = self.rng, SECTION_RULES
         machines = [self.make_machine() for _ in range(rng.choice([4, 4, 4, 4, 4, 4, 5, 5, 5, 7]))]
-        runs_rounds = self.changes > 0 and rng.random() < 0.3
+        runs_rounds = rng.random() < 0.3
         for machine in rng.sample(machines, (len(machines) - 1) // 3 * (rng.random() < 0.7)):
-            machine.fault = rng.choice(MISHAPS + LIES + (() if runs_rounds else SECTION_LIES))
+            machine.fault = rng.choice(MISHAPS + LIES)
             self.happened[machine.fault] += 1
             self.oracle.faulty.add(machine.key)
             if machine.fault not in MISHAPS:
@@ -167,7 +170,23 @@ class Run:
             self.happened["team"] += 1
         self.happened["start on rounds"] += runs_rounds
         cards = [machine.card for machine in machines]
-        return Swarm.in_order(cards, rules=RULES if runs_rounds else rules)
+        return (
+            stored_rounds.build_swarm(cards) if runs_rounds else Swarm.in_order(cards, rules=rules)
+        )
+
+    def store_rounds_result(self) -> None:
+        """Leave a lock or certificate with just enough members that the result may be final."""
+        swarm, resource = self.swarms[0], f"choice {len(self.resources)}"
+        machines, quorum = self.machines[: len(swarm.members)], swarm.genesis.deciders[""].quorum
+        signers = [swarm.genesis.find_signer(Home(machine.folder).secret) for machine in machines]
+        act = self.rng.choice([stored_rounds.LOCK, stored_rounds.COMMIT])
+        subject = resource.encode(), ["north", "south"], 1, act
+        proof = stored_rounds.certify(signers, *subject, agents=len(machines))
+        for machine in self.rng.sample(machines, quorum):
+            if not machine.fault:
+                stored_rounds.write_journal(machine.folder, proof)
+        self.resources.append(resource)
+        self.oracle.note_stored_result(resource, "south")
 
     def start_newcomers(self) -> None:
         """Give the newest swarm file to the members that have none, as their users would."""
@@ -248,13 +267,6 @@ class Run:
     async def decide_resource(self, machine: Machine, node: Node, resource: str) -> None:
         swarm = node._home.swarm
         evidence = draw_evidence(machine, resource, swarm.generation)
-        if swarm.sections is None:
-            if isinstance(evidence, tuple):
-                return
-            decision_id = node.decision(resource, evidence).id
-            self.oracle.note_decision(decision_id, resource, sorted(evidence))
-            if resource.encode() in self.starved:
-                self.starved[decision_id] = resource
         self.oracle.note_evidence(machine.key, swarm.genesis.id, resource, evidence)
         stated = Point(evidence) if isinstance(evidence, tuple) else evidence
         certificate = await node.decide(resource, stated)
@@ -266,8 +278,8 @@ class Run:
 
     def add_resource(self) -> None:
         rng, rules = self.rng, self.swarms[-1].sections
-        prefix = "crane/" if rules and rules.teams and rng.random() < 0.5 else ""
-        kind = rng.choice(["choice", "point"]) if rules else "choice"
+        prefix = "crane/" if rules.teams and rng.random() < 0.5 else ""
+        kind = rng.choice(["choice", "point"])
         self.resources.append(resource := f"{prefix}{kind} {len(self.resources)}")
         self.happened[kind] += 1
         if rng.random() < 0.6:
@@ -284,9 +296,9 @@ class Run:
         leavers, newcomers = changes[change]
         cards = self.rng.sample(swarm.members, len(swarm.members) - leavers)
         cards += [self.make_machine().card for _ in range(newcomers)]
-        rules = None if swarm.sections else SECTION_RULES
+        rules = None
         if change == "new rules":
-            rules = (swarm.sections or rules).model_copy(update={"window": self.rng.random()})
+            rules = swarm.sections.model_copy(update={"window": self.rng.random()})
         self.proposals.append(swarm.successor(cards, swarm.faults, rules))
 
     # Perturbations
@@ -319,12 +331,9 @@ class Run:
 
     def deliver_gossip(self, receive: Any, agent: Any, message: bytes, source: int) -> Any:
         """Starve a slot once it may be final, so that the next genesis inherits only locks."""
-        if isinstance(agent, Agent) and "proofs" in parts(message):
-            return receive(agent, message, source)  # it names one decision, but all others need it
-        genesis = self.swarms[0].genesis if isinstance(agent, Agent) else agent.genesis
         for name, resource in self.starved.items():
-            for swarm in self.swarms[: self.changes] if name in message else ():
-                is_present = swarm.genesis == genesis
+            for swarm in self.swarms[: self.migrations + self.changes] if name in message else ():
+                is_present = swarm.genesis == agent.genesis
                 if is_present and self.oracle.list_committed(
                     resource, find_council(swarm, resource)
                 ):
@@ -381,12 +390,14 @@ class Run:
         return all(m.fault or m.has_left for m in self.machines if m.card in leavers)
 
     async def play_life(self) -> None:
+        self.start_newcomers()
+        if self.migrations:
+            self.store_rounds_result()
+            self.swarms.append(self.swarms[0].migrate())
         self.wrap_method(Signer, "sign", self.watch_signature)
         self.wrap_method(Journal, "append", self.append_record)
         self.wrap_method(Path, "replace", self.replace_file)
-        for protocol in (Agent, SectionAgent):
-            self.wrap_method(protocol, "receive", self.deliver_gossip)
-        self.start_newcomers()
+        self.wrap_method(SectionAgent, "receive", self.deliver_gossip)
         self.add_resource()
         for _ in range(self.changes):
             await self.change_members()
@@ -410,7 +421,7 @@ class Run:
         trouble = asyncio.create_task(self.make_trouble())
         await asyncio.sleep(self.rng.uniform(0, TROUBLE))
         self.propose_members()
-        if present.sections and self.rng.random() < 0.4:
+        if self.rng.random() < 0.4:
             self.happened["rival"] += 1
             self.propose_members()
         await trouble
@@ -429,7 +440,7 @@ def find_council(swarm: Swarm, resource: str) -> Council:
     if resource.startswith("crane/"):
         cards, faults = [cards[agent] for agent in swarm.sections.teams[0].agents], 0
     keys = frozenset(bytes.fromhex(card.key) for card in cards)
-    return Council(swarm.genesis.id, keys, faults, swarm.sections is None)
+    return Council(swarm.genesis.id, keys, faults)
 
 
 def draw_evidence(machine: Machine, resource: str, generation: int) -> Any:

@@ -7,12 +7,13 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 
 from tests.waiting import PATIENCE
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import CARD, SWARM, Home
-from tmesh.node.members import Member, ProtocolRules, Swarm
+from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
 
 
-def make_swarm(folder: Path, nodes: int = 4, *, rules: ProtocolRules) -> list[Path]:
+def make_swarm(folder: Path, nodes: int = 4, *, rules: SectionRules) -> list[Path]:
     """Folders of a new swarm, by agent."""
     with contextlib.ExitStack() as stack:
         taken = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(nodes)]

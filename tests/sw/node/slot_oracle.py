@@ -1,7 +1,7 @@
 """Judges a perturbed run by the signatures that reached a journal, and the evidence given.
 
-It imports nothing of the nodes. It reads the signed bytes as docs/formats/sections.md and
-docs/formats/nodes.md specify them, and fuses evidence by counting and sorting.
+It imports nothing of the nodes. It reads the signed bytes as docs/formats/sections.md specifies
+them, and fuses evidence by counting and sorting.
 """
 
 import hashlib
@@ -21,7 +21,6 @@ class Council(NamedTuple):
     genesis_id: bytes
     keys: frozenset[bytes]
     faults: int
-    runs_rounds: bool
 
 
 def hash_bytes(data: bytes) -> bytes:
@@ -50,33 +49,29 @@ class SlotOracle:
         self._evidence = defaultdict(lambda: defaultdict(list))
         self._witnesses = defaultdict(set)
         self._commits = defaultdict(lambda: defaultdict(set))
-        self._decisions: dict[bytes, tuple[bytes, list[str]]] = {}
+        self._stored: dict[str, str] = {}
         self._results = defaultdict(set)
         self._value_hashes = defaultdict(set)
 
     def note_signature(self, key: bytes, genesis_id: bytes, body: bytes, signature: bytes) -> None:
         """Remember a signature. It counts once written, as a kill may erase it before."""
-        if key not in self.faulty and (body.startswith(ITEM) or b"tmesh vote 1" in body[:16]):
+        if key not in self.faulty and body.startswith(ITEM):
             self._unwritten[signature] = key, genesis_id, body
 
     def note_record(self, record: bytes) -> None:
         """Count the openings and commits in a record of a journal."""
         for signature in [signature for signature in self._unwritten if signature in record]:
             key, genesis_id, body = self._unwritten.pop(signature)
-            if body.startswith(ITEM):
-                slot_id, form, epoch, subject = body[12:44], body[44], body[45:49], body[49:]
-            else:
-                _, decision_id, form, epoch, outcome = cbor2.loads(body)
-                slot_id, labels = self._decisions.get(decision_id, (b"", ["no", "yes"]))
-                subject = labels[outcome]
+            slot_id, form, epoch, subject = body[12:44], body[44], body[45:49], body[49:]
             if form == COMMIT:
                 self._commits[genesis_id, slot_id][epoch, subject].add(key)
             elif form == OPENING and subject != hash_bytes(b""):
                 self._witnesses[genesis_id, slot_id].add(key)
 
-    def note_decision(self, decision_id: bytes, resource: str, labels: list[str]) -> None:
-        """Learn the id by which votes of *rounds* name a resource and its sorted labels."""
-        self._decisions[decision_id] = _hash_slot(resource), labels
+    def note_stored_result(self, resource: str, label: str) -> None:
+        """Note a result that *rounds* may have certified, whatever the later evidence is."""
+        self._stored[resource] = label
+        self._results[resource].add(label)
 
     def note_evidence(self, key: bytes, genesis_id: bytes, resource: str, evidence: Any) -> None:
         given = self._evidence[genesis_id, _hash_slot(resource)][key]
@@ -84,13 +79,13 @@ class SlotOracle:
             given.append(evidence)
 
     def note_result(self, resource: str, result: Any, encoded: bytes | None) -> None:
-        """Note a caller's result, and on *sections* the bytes of its value."""
+        """Note a caller's result, and the bytes of its value unless *rounds* certified it."""
         self._results[resource].add(result)
         if encoded is not None:
             self._value_hashes[resource].add(hash_bytes(hash_bytes(b"tmesh value\0" + encoded)))
 
-    def list_committed(self, resource: str, council: Council) -> list[bytes | str]:
-        """Return the hashes or labels that f members could complete to a certificate in secret."""
+    def list_committed(self, resource: str, council: Council) -> list[bytes]:
+        """Return the hashes that f members could complete to a certificate in secret."""
         quorum = (len(council.keys) + council.faults) // 2 + 1
         commits = self._commits[council.genesis_id, _hash_slot(resource)].items()
         return [subject for (_, subject), keys in commits if len(keys) + council.faults >= quorum]
@@ -99,12 +94,10 @@ class SlotOracle:
         """Yield each broken promise of a resource, given its deciders in all geneses."""
         results, hashes = set(self._results[resource]), set(self._value_hashes[resource])
         for council in councils:
-            (results if council.runs_rounds else hashes).update(
-                self.list_committed(resource, council)
-            )
+            hashes.update(self.list_committed(resource, council))
         if len(results) > 1 or len(hashes) > 1:
             yield f"two values: {resource}"
-        for result in results:
+        for result in results - {self._stored.get(resource, ())}:
             if not any(result in self._list_outcomes(resource, council) for council in councils):
                 yield f"against the evidence: {resource} is {result}"
 
@@ -112,9 +105,6 @@ class SlotOracle:
         """Yield the result of each section that leaves out at most f honest witnesses."""
         place = council.genesis_id, _hash_slot(resource)
         given, witnesses = self._evidence[place], self._witnesses[place]
-        if council.runs_rounds:  # it promises only one of the labels
-            yield from (label for (weights, *_) in given.values() for label in weights)
-            return
         authors = [*witnesses, *self.faulty & given.keys()]
         for section in itertools.product(*([*given[key], None] for key in authors)):
             if authors and section[: len(witnesses)].count(None) <= council.faults:

@@ -14,6 +14,7 @@ from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
 from tmesh.simulation.network import GilbertElliott
 
+from . import stored_rounds
 from .perturbations import Clock
 
 EAST, WEST = {"east": 0.8, "west": 0.2}, {"east": 0.2, "west": 0.8}
@@ -86,6 +87,13 @@ def make_swarm(place, count=4, rules=None, **changes):
     swarm = Swarm.in_order(read_cards(folders), rules=rules or SectionRules(**changes))
     for folder in folders:
         swarm.save(folder / SWARM)
+    return folders
+
+
+def make_rounds_swarm(place, count=4):
+    """Make the folders of a swarm of *rounds*, by agent. Each migrates at its first start."""
+    folders = make_folders(place, count)
+    stored_rounds.save_swarm(stored_rounds.build_swarm(read_cards(folders)), folders)
     return folders
 
 

@@ -16,10 +16,9 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
 from tmesh.node import accelerator
 from tmesh.node.home import SETTINGS
-from tmesh_legacy.rounds.rules import RULES
 
 from .links import find_free_port
-from .swarms import EAST, Air, decide_all, make_swarm, running
+from .swarms import Air, decide_all, make_swarm, running
 from .test_maps import World
 
 WIND = tmesh.Direction([0, 3, 4])
@@ -50,7 +49,7 @@ def run_swarm(folders, device, work, config="default"):
 
 
 def run_node(place, device, work, config="default"):
-    run_swarm(make_swarm(place, 1, arithmetic=3), device, work, config)
+    run_swarm(make_swarm(place, 1), device, work, config)
 
 
 async def decide_map(nodes):
@@ -65,7 +64,7 @@ async def decide_map(nodes):
 async def decide(node):
     """Decide a direction, check its bits, and return the jobs on the board and in its outages."""
     certificate = await node.decide("wind", WIND, next(NUMBERS))
-    assert certificate.verdict == tmesh.fuse([WIND], arithmetic=3).verdict
+    assert certificate.verdict == tmesh.fuse([WIND]).verdict
     return node.status()["device_jobs"], node.status()["fallbacks"]["outage"]
 
 
@@ -210,20 +209,6 @@ def test_a_node_counts_each_map_that_exceeds_its_board(tmp_path, caplog):
 def test_a_wrong_configuration_stops_the_start(tmp_path, config, reason):
     with ModelledBoard() as board, pytest.raises(tmesh.TMeshError, match=reason):
         run_node(tmp_path, board.device, decide, config)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(("is_silent", "cause"), [(True, "outage"), (False, "unsupported")])
-def test_a_node_of_rounds_falls_back_too(tmp_path, is_silent, cause):
-    async def work(*nodes):
-        assert {each.label for each in await decide_all(nodes, "pad", EAST)} == {"east"}
-        assert [node.status()["excluded"] for node in nodes] == [[]] * 4
-        assert nodes[0].status()["fallbacks"][cause] > 0
-
-    swarm = make_swarm(tmp_path, rules=RULES.model_copy(update={"early": False}))
-    with ModelledBoard() as board:
-        board.is_silent = is_silent
-        run_swarm(swarm, board.device, work)
 
 
 @pytest.mark.long

@@ -45,7 +45,7 @@ def give_device(node, monkeypatch, seconds):
     """Let a node use a device that takes `seconds[0]` for a job. The model takes 1 ms."""
     accelerator, collapser = node._host.accelerator, node._host._collapser
     monkeypatch.setattr(accelerator, "is_wanted", True)
-    monkeypatch.setattr(accelerator, "device", open_model(node._home.swarm.sections))
+    monkeypatch.setattr(accelerator, "device", open_model())
     return slow_down(monkeypatch, lambda f: seconds[0] if f == collapser._fuse_on_device else 0.001)
 
 
@@ -97,14 +97,14 @@ async def test_a_queue_of_slots_delays_no_tick(tmp_path, monkeypatch):
 @simulated
 async def test_ticks_go_on_beside_a_hung_device_and_return_to_it(tmp_path, monkeypatch, caplog):
     caplog.set_level(logging.WARNING)
-    async with running(make_swarm(tmp_path, 1, arithmetic=3)) as (node,):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
         with monkeypatch.context() as patch:
             calls = give_device(node, patch, seconds := [60])
             stream, start, times = node.stream("wind", 10, max_age=600), now(), []
             stream.update(WIND)
             async for tick in stream:
                 if certificate := await tick.certificate():
-                    assert certificate.verdict == tmesh.fuse([WIND], arithmetic=3).verdict
+                    assert certificate.verdict == tmesh.fuse([WIND]).verdict
                     times.append(now() - start)
                 if now() > start + 5:
                     break
@@ -122,11 +122,11 @@ async def test_ticks_go_on_beside_a_hung_device_and_return_to_it(tmp_path, monke
 
 @simulated
 async def test_a_slot_waits_half_a_minute_for_a_hung_device(tmp_path, monkeypatch):
-    async with running(make_swarm(tmp_path, 1, arithmetic=3)) as (node,):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
         with monkeypatch.context() as patch:
             give_device(node, patch, [1000])
             start, certificate = now(), await node.decide("wind", WIND)
-    assert certificate.verdict == tmesh.fuse([WIND], arithmetic=3).verdict
+    assert certificate.verdict == tmesh.fuse([WIND]).verdict
     assert 30 <= now() - start < 31
 
 
@@ -155,21 +155,19 @@ async def test_a_failed_collapse_stops_the_node(tmp_path, monkeypatch):
 
 
 @simulated
-async def test_a_tensor_engine_in_arithmetic_1_takes_only_transactions(tmp_path, monkeypatch):
+async def test_a_tensor_engine_takes_a_job_whichever_kind_wins(tmp_path, monkeypatch):
     """In the second job, most reports are of rival transactions, and so the attitudes win."""
     rivals = [tmesh.Transaction(name, 0.7) for name in "abc"]
     async with running(make_swarm(tmp_path, 1)) as (node,):
         with monkeypatch.context() as patch:
             patch.setattr(node._host.accelerator, "is_wanted", True)
             patch.setattr(node._host.accelerator, "device", tmesh.open_device("model", ENGINE))
-            for fallbacks, evidence in enumerate(
-                [rivals[:1] * 5, rivals + EVIDENCE["attitude"][:2]]
-            ):
+            for jobs, evidence in enumerate([rivals[:1] * 5, rivals + EVIDENCE["attitude"][:2]], 1):
                 reports = {i: encode_evidence(own, i) for i, own in enumerate(evidence)}
                 value = node._host._collapser._fuse_on_device(Collapse(b"", reports, 5, 1))
                 assert value == tmesh.fuse(evidence).verdict
-                assert node.status()["device_jobs"] == 1
-                assert node.status()["fallbacks"]["unsupported"] == fallbacks
+                assert node.status()["device_jobs"] == jobs
+                assert node.status()["fallbacks"]["unsupported"] == 0
 
 
 @simulated

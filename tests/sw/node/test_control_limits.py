@@ -41,7 +41,7 @@ def run_limited(folder, option):
 
 @pytest.mark.skipif(not Path("/proc/self/fd").is_dir(), reason="it counts descriptors in /proc")
 def test_calls_beyond_a_hard_limit_wait_for_their_turn(tmp_path):
-    folder, _ = testnet.folders(tmp_path, 2, find_free_ports(2), ledger_version=2)
+    folder, _ = testnet.folders(tmp_path, 2, find_free_ports(2), ledger=True)
     line = json.dumps({"ledger": {"issue": {"amount": 1, "asset": "credit", "timeout": 0.2}}})
     log = folder / "node.log"
     with run_limited(folder, "-n") as started, contextlib.ExitStack() as stack:

@@ -1,9 +1,10 @@
-"""Nodes of *sections* certify what the robots wanted."""
+"""Nodes certify what the robots wanted."""
 
 import asyncio
 import dataclasses
 import unicodedata
 
+import cbor2
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
@@ -15,7 +16,6 @@ from tmesh.consensus.genesis import Team
 from tmesh.node.home import Home
 from tmesh.node.inquiry import Inquiry
 from tmesh.support.errors import InvalidCertificate, InvalidInput
-from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import EAST, WEST, Air, decide_all, make_swarm, now, running, simulated, split
 
@@ -26,7 +26,7 @@ async def test_two_lists_of_outcomes_are_one_decision(tmp_path):
         claims = [{"drone a": 0.9, "free": 0.1}, {"drone b": 0.8, "free": 0.2}]
         first, second = await decide_all(nodes[:2], "pad", claims)
     assert first.label == second.label == "drone a"
-    assert second.decision.labels == ("drone a", "drone b", "free")
+    assert second.labels == ("drone a", "drone b", "free")
     assert second.outcome == 0
     assert not first.verdict.backed
 
@@ -85,10 +85,9 @@ async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path
         assert (result.label, result.late, (await first).late) == ("east", True, False)
 
 
-@pytest.mark.parametrize("rules", [None, RULES], ids=["sections", "rounds"])
 @simulated
-async def test_beliefs_outlast_restarts_extra_labels_and_spellings(tmp_path, rules):
-    folders = make_swarm(tmp_path, rules=rules)
+async def test_beliefs_outlast_restarts_extra_labels_and_spellings(tmp_path):
+    folders = make_swarm(tmp_path)
     bridge, south = (unicodedata.normalize("NFD", text) for text in ("Brücke", "süd"))
     async with running(folders) as nodes:
         for node in nodes[1:]:
@@ -155,26 +154,26 @@ async def test_robots_align_and_read_results_in_their_own_frames(tmp_path):
 
 
 @simulated
-async def test_released_programs_read_a_choice_and_nobody_can_relabel_it(tmp_path):
+async def test_all_nodes_read_a_choice_and_nobody_can_relabel_it(tmp_path):
     folders = make_swarm(tmp_path)
     swarm = Home(folders[0]).swarm
     async with running(folders) as nodes:
         watched = asyncio.ensure_future(anext(nodes[2].watch()))
         result = await nodes[0].decide("pad", WEST)
-        decision = nodes[1].decision("pad", WEST)
         for same in (
-            await nodes[1].final(decision),
+            await nodes[1].final("pad"),
             await watched,
             Certificate.decode(result.encoded),
         ):
-            assert (same.decision, same.outcome, same.final) == (decision, 1, True)
+            assert (same.labels, same.outcome, same.final) == (("east", "west"), 1, True)
             same.verify(swarm.genesis.keys)
-    with pytest.raises(InvalidInput, match="not that of the signed value"):
-        dataclasses.replace(result, vote=result.vote._replace(outcome=0))
+    items = cbor2.loads(result.encoded)
+    with pytest.raises(InvalidCertificate, match="not canonical"):
+        Certificate.decode(cbor2.dumps([*items[:4], 0, *items[5:]]))  # the index of "east"
     with pytest.raises(InvalidCertificate, match="did not sign"):
         swarm.verify(Certificate.decode(result.encoded.replace(b"west", b"zest")))
     with pytest.raises(InvalidCertificate, match="not of all members"):
-        swarm.verify(dataclasses.replace(result, decision=dataclasses.replace(decision, faults=0)))
+        swarm.verify(dataclasses.replace(result, deciders=(0b1111, 0)))
 
 
 @simulated
@@ -224,7 +223,7 @@ async def test_a_team_decides_alone_and_the_others_learn_of_it(tmp_path):
         with pytest.raises(InvalidInput, match="team without agent 0"):
             await nodes[0].decide("crane/hook", EAST)
         split()
-        assert (await nodes[0].final(nodes[0].decision("crane/hook"))).label == "west"
+        assert (await nodes[0].final("crane/hook")).label == "west"
 
 
 @pytest.mark.slow

@@ -18,8 +18,7 @@ from tmesh.node import catch_up
 from tmesh.node.handover.seal import Seal
 from tmesh.node.home import Home
 from tmesh.node.network.envelope import Subject
-from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh_legacy.rounds.rules import RULES
+from tmesh.support.errors import InvalidInput
 
 from .handover.test_handover import certify_offline
 from .handover.test_hostile_handover import deliver
@@ -137,10 +136,9 @@ async def test_simultaneous_calls_with_other_evidence_get_other_numbers(tmp_path
     assert [result.value for result in results] == labels
 
 
-@pytest.mark.parametrize("rules", [None, RULES], ids=["sections", "rounds"])
 @simulated
-async def test_a_belief_covers_only_its_numbers_and_ends_at_its_age(tmp_path, rules):
-    folders = make_swarm(tmp_path, 2, rules)
+async def test_a_belief_covers_only_its_numbers_and_ends_at_its_age(tmp_path):
+    folders = make_swarm(tmp_path, 2)
     async with running(folders) as (believer, _):
         believer.believe("pad", WEST, numbers=range(2, 4))
         believer.believe("dock", WEST, max_age=30)
@@ -184,13 +182,6 @@ def test_a_bad_limit_of_a_belief_is_refused(tmp_path, limits):
     for caller in (tmesh.Node(folder), tmesh.Client(folder)):
         with pytest.raises(InvalidInput, match=next(iter(limits))):
             caller.believe("pad", "west", **limits)
-
-
-@simulated
-async def test_a_swarm_of_rounds_has_no_next_number(tmp_path):
-    async with running(make_swarm(tmp_path, 1, RULES)) as (node,):
-        with pytest.raises(NotSupported, match="rounds"):
-            await node.decide("pad", EAST, "next")
 
 
 @pytest.mark.slow

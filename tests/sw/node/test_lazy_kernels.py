@@ -56,7 +56,7 @@ async def test_nodes_load_before_they_sign_and_pay_meanwhile(tmp_path, monkeypat
         return sign(scope, topic, *arguments, **options)
 
     monkeypatch.setattr(SlotScope, "sign_item", note_signature)
-    async with running(make_swarm(tmp_path, len(evidence), ledger=2, arithmetic=5)) as nodes:
+    async with running(make_swarm(tmp_path, len(evidence), ledger=2)) as nodes:
         start = now()
         calls = asyncio.create_task(decide_all(nodes, "where", evidence))
         await nodes[0].ledger.issue(5, "credit")
@@ -154,7 +154,7 @@ run_patiently(main(*sys.argv[1:]))
 
 def test_a_paying_node_loads_no_heavy_package_and_its_loop_never_waits_for_numba(tmp_path):
     trail = encode_evidence(SAMPLES["trail"].state_evidence()[0], 0)
-    rules = SectionRules(ledger=2, arithmetic=5)
+    rules = SectionRules(ledger=2)
     (folder,) = testnet.folders(tmp_path, 1, find_free_port(), rules=rules)
     command = [sys.executable, "-c", PROGRAM, folder, trail.hex()]
     output = subprocess.check_output(command, cwd=ROOT, text=True, timeout=PATIENCE)

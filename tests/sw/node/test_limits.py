@@ -1,4 +1,4 @@
-"""The edges of a node's checks: approvals, swarm files, devices and callers that leave."""
+"""The edges of a node's checks: approvals, swarm files and callers that leave."""
 
 import asyncio
 import contextlib
@@ -6,20 +6,16 @@ import socket
 
 import pytest
 
-import tmesh
-from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules
-from tmesh.node import accelerator, control
+from tmesh.node import control
 from tmesh.node.handover import successors
 from tmesh.node.handover.heritage import Heritage
-from tmesh.node.home import SETTINGS, Home
-from tmesh.node.node import Node
+from tmesh.node.home import Home
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.decision import Decision
-from tmesh_legacy.rounds.rules import RULES
 
-from .swarms import make_swarm, simulated
+from . import stored_rounds
+from .swarms import make_rounds_swarm, make_swarm, simulated
 
 
 def propose(swarm, window=1.0):
@@ -60,24 +56,15 @@ def test_an_archive_names_a_missing_key(tmp_path):
 
 
 def test_a_lock_of_rounds_is_inherited_as_a_choice_without_backing(tmp_path):
-    home = Home(*make_swarm(tmp_path, 1, RULES))
-    decision, vote = Decision(b"pad", 1, 0, ("east", "west")), Vote(Act.ATTEST, 1, 1)
+    home = Home(*make_rounds_swarm(tmp_path, 1))
+    lock = stored_rounds.certify(
+        [home.signer], b"pad", ["east", "west"], 1, stored_rounds.LOCK, agents=1
+    )
     with contextlib.closing(Archive(home.archive, home.swarm)) as archive:
         heritage = Heritage(home, archive)
-        heritage.add_lock(Certificate.of(decision, vote, {0: decision.sign(home.signer, vote)}))
-        (value,) = heritage.find_values(decision.slot)
+        heritage.add_lock(lock)
+        (value,) = heritage.find_values(lock.slot)
     assert (value.result, value.backed) == ("west", False)
-
-
-@simulated
-async def test_a_node_refuses_lanes_with_other_fraction_bits(tmp_path, monkeypatch):
-    (folder,) = make_swarm(tmp_path, 1, f=9)
-    settings = folder / SETTINGS
-    settings.write_text(settings.read_text().replace('device = "model"', 'device = "verilator"'))
-    monkeypatch.setattr(accelerator, "open_device", lambda *_, **__: tmesh.open_device("model"))
-    with pytest.raises(InvalidInput, match="fraction bits, the swarm 9"):
-        async with Node(folder):
-            pass
 
 
 @simulated

@@ -15,7 +15,7 @@ from tmesh.consensus.finality import Act, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.fusion import Value
-from tmesh.node import catch_up, mesh_host
+from tmesh.node import catch_up, host
 from tmesh.node.home import Home
 from tmesh.node.members import Swarm, check_sendable
 from tmesh.node.network.envelope import Envelope, Subject
@@ -211,4 +211,4 @@ def test_the_pulse_of_a_node_that_reaches_a_large_swarm_fits_its_bound():
     reach = Reach(agents := 70_000)
     reach.merge([[agent, 2**17, 2**16] for agent in range(agents)], now=2**14, neighbours=1)
     pulse = cbor2.dumps([reach.list_reachable(2**14), [bytes(16)] * 3])
-    assert 12 * agents < len(pulse) <= mesh_host._PULSE_BYTES + mesh_host._ENTRY_BYTES * agents
+    assert 12 * agents < len(pulse) <= host._PULSE_BYTES + host._ENTRY_BYTES * agents

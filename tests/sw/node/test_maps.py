@@ -15,8 +15,6 @@ from tmesh.cli import main
 from tmesh.fusion import collapse
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
-from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import decide_all, make_folders, make_swarm, running, simulated
 from .test_control import serving
@@ -100,15 +98,12 @@ async def test_a_change_of_members_ends_sightings_and_marks_the_old_map(tmp_path
     assert not after.backed  # the other robots no longer believe anything
 
 
-@pytest.mark.parametrize("of_genesis", [1, 2, 3])
 @pytest.mark.parametrize("board", ["default", "ecpix5", "ecpix5-map"])
 @simulated
-async def test_a_board_fuses_what_its_version_can_and_the_model_the_rest(
-    tmp_path, monkeypatch, board, of_genesis
-):
+async def test_a_board_fuses_what_it_can_and_the_model_the_rest(tmp_path, monkeypatch, board):
     folders = make_folders(tmp_path, 2)
     cards = [str(folder / "member.json") for folder in folders]
-    options = ["--arithmetic", str(of_genesis), "--output", str(tmp_path / SWARM)]
+    options = ["--output", str(tmp_path / SWARM)]
     assert main(["genesis", *cards, *options]) == 0
     for folder in folders:
         (folder / SWARM).write_bytes((tmp_path / SWARM).read_bytes())
@@ -126,13 +121,12 @@ async def test_a_board_fuses_what_its_version_can_and_the_model_the_rest(
     links = [tmesh.Frames({1: turn}), tmesh.Frames({0: turn.inv()})]
     async with running(folders) as nodes:
         nodes.sort(key=lambda node: node.agent)
-        for number, (stated, version) in enumerate(
-            [([world.sight(0), world.sight(1)], 3), (links, of_genesis)]
-        ):
+        able = [board == "ecpix5-map", board != "default"]
+        for number, stated in enumerate([[world.sight(0), world.sight(1)], links]):
             cores.clear()
             verdicts = {each.verdict for each in await decide_all(nodes, "r", stated, number)}
-            assert verdicts == {tmesh.fuse(stated, arithmetic=version).verdict}
-            if device.config.arithmetic == version:
+            assert verdicts == {tmesh.fuse(stated).verdict}
+            if able[number]:
                 assert device in cores
 
 
@@ -167,10 +161,3 @@ def test_commands_and_clients_decide_a_map_and_verify_it(tmp_path, capsys):
         assert np.array(places[name].split(","), float) == pytest.approx(truth, abs=0.01)
         assert (value["agents"] | value["landmarks"])[name] == pytest.approx(truth, abs=0.01)
     assert again.value.seen_from(1).landmarks["the pad"] == pytest.approx([3, 0, -1], abs=0.01)
-
-
-@simulated
-async def test_rounds_refuses_a_map(tmp_path):
-    async with running(make_swarm(tmp_path, 1, RULES)) as (node,):
-        with pytest.raises(InvalidInput, match="this swarm runs rounds"):
-            await node.decide("where", tmesh.Sightings({"pad": [1, 2, 3]}))

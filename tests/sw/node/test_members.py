@@ -5,14 +5,18 @@ from pathlib import Path
 
 import pytest
 
-from tmesh.consensus.finality import Act, Certificate, Vote
+import tmesh
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.sections import Slot, SlotCertificate
+from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.consensus.wire import Signer
 from tmesh.node.cards import _signed
 from tmesh.node.home import Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.addresses import split_address
 from tmesh.support.errors import FileError, InvalidCertificate, InvalidInput
-from tmesh_legacy.rounds.decision import Decision, succession
+
+from . import stored_rounds
 
 SECRETS = [bytes([number]) * 32 for number in range(4)]
 CARDS = [Member.of(secret, f"10.0.0.{number}:7400") for number, secret in enumerate(SECRETS)]
@@ -71,17 +75,15 @@ def test_a_certificate_counts_if_all_members_decided_with_their_fault_bound() ->
         for number, secret in zip(numbers, SECRETS, strict=True)
     }
 
-    def certificate(decision: Decision, act: Act = Act.COMMIT) -> Certificate:
-        vote = Vote(act, 1, 1)
-        signed = {one: decision.sign(signer, vote) for one, signer in signers.items()}
-        return Certificate.of(decision, vote, signed)
+    def certify(signers, act=stored_rounds.COMMIT, **deciders):
+        return stored_rounds.certify(signers, b"pad", ["no", "yes"], 1, act, **deciders)
 
-    swarm.verify(certificate(Decision.of_all(b"pad", 4)))
-    for decision in (Decision.of_all(b"pad", 4, 0), Decision(b"pad", 0b111, 0)):
+    swarm.verify(certify(signers.values()))
+    for agents in 4, 3:
         with pytest.raises(InvalidCertificate, match="all members"):
-            swarm.verify(certificate(decision))
+            swarm.verify(certify(map(signers.get, range(agents)), agents=agents, faults=0))
     with pytest.raises(InvalidCertificate, match="lock"):
-        swarm.verify(certificate(Decision.of_all(b"pad", 4), Act.ATTEST))
+        swarm.verify(certify(signers.values(), stored_rounds.LOCK))
 
 
 def test_a_chain_of_ten_geneses_is_checked_offline() -> None:
@@ -90,11 +92,11 @@ def test_a_chain_of_ten_geneses_is_checked_offline() -> None:
     swarm, old = Swarm.of(CARDS), list[Certificate]()
     for number in range(4, 13):
         genesis = swarm.genesis
-        old.append(_decided(swarm, secrets[:number], Decision.of_all(b"pad", number)))
+        old.append(_decided(swarm, secrets[:number], Slot("pad"), "east"))
         proposal = swarm.successor([*swarm.members, Member.of(secrets[number], f"a:{number}")])
         assert proposal.proposed
-        chosen = succession(genesis, proposal.genesis)
-        swarm = proposal.certified(_decided(swarm, secrets[:number], chosen))
+        chosen = Slot(f"tmesh members after {genesis.id.hex()}"), proposal.genesis.id.hex()
+        swarm = proposal.certified(_decided(swarm, secrets[:number], *chosen))
     again = Swarm.model_validate_json(swarm.model_dump_json())
     again.check()
     assert len(again.geneses) == 10
@@ -107,13 +109,11 @@ def test_a_chain_of_ten_geneses_is_checked_offline() -> None:
             Swarm.model_validate(fields).check()
 
 
-def _decided(swarm: Swarm, secrets: list[bytes], decision: Decision) -> Certificate:
-    """A certificate for the second outcome, "yes"."""
-    vote = Vote(Act.COMMIT, 1, 1)
-    signers = [
-        swarm.genesis.signer(swarm.number(Signer(0, secret).public), secret) for secret in secrets
-    ]
-    return Certificate.of(decision, vote, {s.author: decision.sign(s, vote) for s in signers})
+def _decided(swarm: Swarm, secrets: list[bytes], slot: Slot, label: str) -> Certificate:
+    topic, value = Topic(Form.COMMIT, 1), tmesh.fuse([label]).verdict
+    signers = map(swarm.genesis.find_signer, secrets)
+    signed = {s.author: sign_item(s, slot, topic, value.digest).signature for s in signers}
+    return SlotCertificate.assemble(slot, topic, value, signed).to_labelled(swarm.genesis)
 
 
 def test_the_secret_key_is_the_owners_alone(tmp_path: Path) -> None:

@@ -17,22 +17,14 @@ from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
 from tmesh.support.errors import LinkError
-from tmesh_legacy.rounds.rules import SwarmRules
 
 from .real_time import make_swarm, running
 from .swarms import EAST, WEST
 
-
-@pytest.fixture(
-    params=[SectionRules(window=0.3), pytest.param(SwarmRules(beat=0.05), marks=pytest.mark.slow)],
-    ids=["sections", "rounds"],
-)
-def swarm(request):
-    """A function that makes the folders of a swarm, for each protocol in turn."""
-    return partial(make_swarm, rules=request.param)
+swarm = partial(make_swarm, rules=SectionRules(window=0.3))
 
 
-def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path, swarm) -> None:
+def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path) -> None:
     async def work() -> None:
         async with running(folders := swarm(tmp_path)) as nodes:
             pads = await asyncio.gather(*(node.decide("pad", EAST) for node in nodes))
@@ -50,19 +42,19 @@ def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path,
     run_patiently(work())
 
 
-def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path, swarm) -> None:
+def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path) -> None:
     async def work() -> None:
         async with running(swarm(tmp_path)) as nodes:
             for node in nodes[1:]:
                 node.believe("pad", WEST)
             certificate = await nodes[0].decide("pad", {"east": 0.6, "west": 0.4})
             assert certificate.label == "west"
-            assert await nodes[3].final(certificate.decision) is not None
+            assert await nodes[3].final("pad") is not None
 
     run_patiently(work())
 
 
-def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path, swarm) -> None:
+def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path) -> None:
     """It comes back with all that it signed, and decides with the others."""
 
     async def work() -> None:
@@ -84,7 +76,7 @@ def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path, swarm
     run_patiently(work())
 
 
-def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path, swarm) -> None:
+def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)
         async with running(folders[:3]) as nodes:
@@ -99,7 +91,7 @@ def full(self: Journal, record: bytes) -> None:
     raise OSError(28, "No space left on device")
 
 
-def test_the_disk_is_full(tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The node stops with the reason, and sends nothing that it could forget."""
 
     async def work() -> None:
@@ -114,7 +106,7 @@ def test_the_disk_is_full(tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch
 
 
 def test_everybody_who_waits_learns_that_the_node_stopped(
-    tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The disk fills while a decision is open."""
 
@@ -137,7 +129,7 @@ def test_everybody_who_waits_learns_that_the_node_stopped(
     run_patiently(work())
 
 
-def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path, swarm) -> None:
+def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path) -> None:
     """The others start long after the decision was opened."""
 
     async def work() -> None:
@@ -153,7 +145,7 @@ def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path, swarm) -> None:
     run_patiently(work())
 
 
-def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: Path, swarm) -> None:
+def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: Path) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)
         async with running(folders[:1]):
@@ -174,7 +166,7 @@ def configured(folders: Sequence[Path], lines: Sequence[str]) -> None:
         path.write_text(f"{line}\n{path.read_text()}")
 
 
-def test_datagrams_travel_over_zenoh(tmp_path: Path, swarm) -> None:
+def test_datagrams_travel_over_zenoh(tmp_path: Path) -> None:
     """The others know the first node alone; Zenoh tells them about each other."""
     pytest.importorskip("zenoh", exc_type=ImportError)
 
@@ -196,7 +188,7 @@ def test_datagrams_travel_over_zenoh(tmp_path: Path, swarm) -> None:
     run_patiently(work())
 
 
-def test_prometheus_gets_figures(tmp_path: Path, swarm) -> None:
+def test_prometheus_gets_figures(tmp_path: Path) -> None:
     async def work() -> str:
         folders = swarm(tmp_path)[:1]
         with socket.socket() as free:

@@ -25,7 +25,7 @@ LINKS = Path(__file__).parents[3] / "examples/protocol/testnet_links.csv"
 
 @simulated
 async def test_all_members_certify_and_glue_as_one_team(tmp_path, capsys):
-    folders = make_swarm(tmp_path, arithmetic=5)
+    folders = make_swarm(tmp_path)
     async with running(folders) as nodes:
         assert (await nodes[0].glue()).omitted == {"": "missing"}
         await nodes[0].decide("pad", "east")
@@ -39,7 +39,7 @@ async def test_all_members_certify_and_glue_as_one_team(tmp_path, capsys):
 
 @simulated
 async def test_a_restarted_node_counts_in_its_first_round(tmp_path):
-    *folders, last = make_swarm(tmp_path, arithmetic=5)
+    *folders, last = make_swarm(tmp_path)
     async with running(folders) as others:
         for number in (0, 2, 4):
             await certify_all(others, 4, number=number)
@@ -50,7 +50,7 @@ async def test_a_restarted_node_counts_in_its_first_round(tmp_path):
 
 @simulated
 async def test_each_way_to_decide_shows_in_the_counters(tmp_path):
-    async with running(make_swarm(tmp_path, 1, arithmetic=5)) as (node,):
+    async with running(make_swarm(tmp_path, 1)) as (node,):
         await node.decide("pad", "east")
         await node.decide("pad", "east", "next")
         await node.certify_frames(tmesh.Frames({}))
@@ -83,7 +83,7 @@ def test_a_member_goes_by_its_number_its_address_or_its_card(tmp_path):
 def test_one_command_reports_a_table_for_all_nodes_of_a_folder(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("os.fsync", lambda _: None)  # a busy disk would stall the nodes
     Air.links = None
-    folders = make_swarm(tmp_path, 5, arithmetic=5, window=60)
+    folders = make_swarm(tmp_path, 5, window=60)
     shutil.copy(folders[0] / CARD, tmp_path / "alpha.json")
     (tmp_path / "own.csv").write_text("source,target,yaw_deg\n1,alpha,180\n")
 

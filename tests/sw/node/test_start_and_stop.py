@@ -52,7 +52,7 @@ def test_a_testnet_owns_its_folder_and_its_nodes_end_with_it(
     tmp_path: Path, number: int, status: int
 ) -> None:
     node = tmp_path / "0"
-    options = "--folder", tmp_path, "--port", find_free_port(), "--arithmetic", 4
+    options = "--folder", tmp_path, "--port", find_free_port()
     with start_tmesh("testnet", 1, *options) as testnet:
         assert testnet.stdout is not None
         assert "hear each other" in testnet.stdout.readline()

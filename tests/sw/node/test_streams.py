@@ -22,7 +22,6 @@ from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TickBounds
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, LinkError, NotSupported
-from tmesh_legacy.rounds.rules import RULES
 
 from .swarms import Air, make_folders, make_swarm, now, read_cards, running, simulated
 from .test_control import serving
@@ -159,13 +158,10 @@ async def test_a_stream_goes_on_when_a_newcomer_replaces_a_member(tmp_path):
 
 
 @simulated
-async def test_a_stream_needs_a_running_node_of_sections(tmp_path):
-    [folder] = make_swarm(tmp_path, 1, rules=RULES)
+async def test_a_stream_needs_a_running_node(tmp_path):
+    [folder] = make_swarm(tmp_path, 1)
     with pytest.raises(LinkError, match="not running"):
         tmesh.Node(folder).stream("where", 10)
-    async with tmesh.Node(folder) as node:
-        with pytest.raises(NotSupported, match="sections"):
-            node.stream("where", 10)
 
 
 @simulated

@@ -33,9 +33,9 @@ def measure(agent, agents=12):
     return tmesh.Frames({other: TRUTH[agent] * TRUTH[other].inv() for other in near})
 
 
-def make_teams(place, members, agents=None, arithmetic=4):
+def make_teams(place, members, agents=None):
     count = agents or members[-1][-1] + 1
-    return make_swarm(place, count, arithmetic=arithmetic, teams=name_teams(members))
+    return make_swarm(place, count, teams=name_teams(members))
 
 
 async def certify_all(nodes, agents=12, **options):
@@ -83,7 +83,7 @@ async def test_a_used_number_names_the_teams_whose_frames_are_old(tmp_path):
 
 @simulated
 async def test_nodes_certify_and_glue_in_the_closed_loop(tmp_path):
-    folders = make_teams(tmp_path, THREE, arithmetic=5)
+    folders = make_teams(tmp_path, THREE)
     run = mock.patch.object(
         ModelDevice, "run_request", autospec=True, side_effect=ModelDevice.run_request
     )

@@ -26,7 +26,6 @@ from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders as make_testnet
 from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh_legacy.rounds.rules import RULES
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.geometry import turn_about_z
 
@@ -256,9 +255,6 @@ async def test_a_node_refuses_bad_trails_and_runs_on(tmp_path):
         with pytest.raises(InvalidInput, match="its own target"):
             node.stream("where", 2).update(trail)
         assert (await node.decide("where", "east")).value == "east"
-    async with running(make_swarm(tmp_path / "rounds", 1, RULES)) as (node,):
-        with pytest.raises(InvalidInput, match="this swarm runs rounds"):
-            await node.decide("where", trail)
 
 
 def list_rows(flight, agent, instants=slice(None)):

@@ -53,7 +53,7 @@ class Schedule(AttackedSwarm):
         (versions,) = rng.choices(list(VERSIONS), [1, 3, 2])
         options["ledger"], self.next_ledger = VERSIONS[versions]
         options["witnesses"] = rng.choice([1, 2])
-        super().__init__(rng, size, liars, hashed_proposals=seed % 2 == 1, **options)
+        super().__init__(rng, size, liars, **options)
         self.features |= {f"layout: {layout}", f"rules: {versions}"}
         self._draw_judges()
         honest_judges = {agent: self.judges[agent] for agent in self.honest}

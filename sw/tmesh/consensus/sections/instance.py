@@ -343,6 +343,6 @@ class Instance:
         exhibits, closed_with = Topic(Form.EXHIBIT, epoch), self.section.closed_with
         if closed_with and self.scope.pool.authors.get(exhibits) == proposal.authors:
             self._judged_epoch = epoch
-            if not closed_with & ~proposal.authors:
+            if proposal.covers(closed_with):
                 items = [unwrap_exhibit(item) for item in self.scope.pool.select(exhibits)]
                 self._attest_section(epoch, items)

@@ -46,6 +46,10 @@ class Listing(NamedTuple):
         hashes = {item.author: hash_body(wrap_exhibit(item, 1).body) for item in items}
         return cls(bitmap(hashes), b"".join(hashes[author] for author in sorted(hashes)))
 
+    def covers(self, authors: int) -> bool:
+        """Return whether this list has an item of each agent in the bitmask `authors`."""
+        return not authors & ~self.authors
+
     def names(self, exhibit: Item) -> bool:
         """Return whether this list names an exhibit."""
         if not self.authors >> exhibit.author & 1:

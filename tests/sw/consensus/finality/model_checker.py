@@ -2,9 +2,9 @@
 
 Explores, breadth first, all joint states of the honest agents, each run by `Rules.step` itself. The
 liar signs anything, at any time, and differently for each listener. The schedule chooses the
-outcome that an opinion collapses to, the moment when a clock runs out, the messages that arrive,
-and the agents that crash. A crashed agent comes back with only its own signatures. Messages may
-come late, twice, or never.
+outcome that each agent fuses or a proposer sends, the moment when a clock runs out, the messages
+that arrive, and the agents that crash. A crashed agent comes back with only its own signatures.
+Messages may come late, twice, or never.
 
 The omitted steps change no result. A signature matters only when it completes a lock, or the f + 1
 that make an agent go on. The checker therefore delivers all signatures together at that moment. It
@@ -20,7 +20,7 @@ import dataclasses
 import itertools
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from tmesh.consensus.finality.rules import (
     Act,
@@ -35,6 +35,11 @@ from tmesh.consensus.finality.rules import (
     State,
     Vote,
 )
+
+
+class Divided(Expired):
+    """Every other agent attests a different outcome in epoch 1, which ends it early."""
+
 
 Kill = str
 Joint = tuple[int, ...]
@@ -129,6 +134,8 @@ class Checker:
                     yield Heard(vote, ((1 << there) - 1) << 1 | self.liar)
         if self.kills:
             yield "killed"
+        if state.epoch == 1:
+            yield Divided(1)
 
     def _step(self, number: int, message: Message | Kill) -> int:
         key = number, message
@@ -136,6 +143,12 @@ class Checker:
             local = self._locals[number]
             if isinstance(message, str):
                 state, replies = self.rules.resume(local.signed)
+            elif isinstance(message, Divided):
+                state, replies = local.state, tuple[Reply, ...]()
+                for agent in range(1, self.honest + 1):
+                    vote = Vote(Act.ATTEST, 1, self.outcomes + agent)
+                    state, more = self.rules.step(state, Heard(vote, 1 << agent))
+                    replies += more
             else:
                 state, replies = self.rules.step(local.state, message)
             self._steps[key] = self._intern(self._normal(state, local.signed, replies))
@@ -264,11 +277,11 @@ def _renamed(local: Local, names: tuple[int, ...]) -> Local:
     return Local(state, frozenset(map(vote, local.signed)))
 
 
-class ForgetsLock(Rules):
-    """Is bound by nothing."""
+class ObeysProposer(Rules):
+    """Attests any proposal, even after a commit."""
 
-    def _held(self, state: State) -> int | None:
-        return None
+    def _is_free_for(self, state: State, outcome: int) -> bool:
+        return True
 
 
 class CommitsLate(Rules):
@@ -283,11 +296,11 @@ class CommitsLate(Rules):
         return state
 
 
-class TrustsLatest(Rules):
-    """Follows the lock that it saw last, not the highest."""
+class AcceptsOlderLock(Rules):
+    """Leaves its commit for a lock of any epoch."""
 
-    def _held(self, state: State) -> int | None:
-        return None if state.bound is None else state.locks[-1].outcome
+    def _is_free_for(self, state: State, outcome: int) -> bool:
+        return state.bound is None or any(lock.outcome == outcome for lock in state.locks)
 
 
 class AttestsAhead(Rules):
@@ -296,7 +309,7 @@ class AttestsAhead(Rules):
     def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
         if epoch < state.epoch or self._signed(state, Act.ATTEST, epoch):
             return False
-        return self._held(state) in (None, outcome)
+        return self._is_free_for(state, outcome)
 
 
 class Forgetful(Rules):
@@ -306,16 +319,29 @@ class Forgetful(Rules):
         return super().resume(())
 
 
-class BoundByOutcome(Rules):
-    """A commit binds only where its own outcome is concerned."""
+class DivisionReleases(Rules):
+    """Drops its commit when epoch 1 ends early."""
 
-    def _held(self, state: State) -> int | None:
-        return None
+    def _divide(self, state: State, replies: list[Reply]) -> State:
+        if state.epoch == 1 and self._is_divided(state):
+            state = dataclasses.replace(state, bound=None)
+        return super()._divide(state, replies)
 
-    def _may_attest(self, state: State, epoch: int, outcome: int) -> bool:
-        own = [lock for lock in state.locks if lock.outcome == outcome]
-        newer = [lock for lock in state.locks if own and lock.epoch > own[-1].epoch]
-        return super()._may_attest(state, epoch, outcome) and not newer
+
+class DivisionRepeats(Rules):
+    """Starts afresh after a divided epoch 1, instead of entering epoch 2."""
+
+    def _divide(self, state: State, replies: list[Reply]) -> State:
+        if state.epoch == 1 and self._is_divided(state):
+            return State()
+        return super()._divide(state, replies)
+
+
+class RestartReleases(Rules):
+    """Restarts without its commits."""
+
+    def resume(self, own: Iterable[Vote]) -> tuple[State, tuple[Reply, ...]]:
+        return super().resume(vote for vote in own if vote.act != Act.COMMIT)
 
 
 class SmallQuorum(Rules):
@@ -326,22 +352,29 @@ class SmallQuorum(Rules):
         return super().quorum - 1
 
 
-#: Each is found without kills, but for the one that is about them.
-BUGS: tuple[type[Rules], ...] = (
-    ForgetsLock,
-    CommitsLate,
-    TrustsLatest,
-    AttestsAhead,
-    Forgetful,
-    BoundByOutcome,
-    SmallQuorum,
-)
+#: Each bug, with the epochs that a conflict needs.
+BUGS: dict[type[Rules], int] = {
+    ObeysProposer: 2,
+    AcceptsOlderLock: 3,
+    CommitsLate: 2,
+    AttestsAhead: 2,
+    Forgetful: 2,
+    DivisionReleases: 2,
+    DivisionRepeats: 2,
+    RestartReleases: 2,
+    SmallQuorum: 2,
+}
+
+
+def check_bug(bug: type[Rules]) -> Verdict:
+    """Search for the conflict of a planted bug, with kills only if the bug is about them."""
+    return Checker(bug, epochs=BUGS[bug], kills=bug in (Forgetful, RestartReleases)).check()
 
 
 def main() -> int:
     """Return 1 if the rules have a conflict, or a planted bug has none."""
     has_failed = False
-    for honest, epochs, outcomes in ((3, 3, 2), (3, 3, 3), (4, 2, 2)):
+    for honest, epochs, outcomes in ((3, 3, 2), (3, 2, 3), (4, 2, 2)):
         started = time.monotonic()
         verdict = Checker(Rules, honest, epochs, outcomes).check()
         seconds = time.monotonic() - started
@@ -352,7 +385,7 @@ def main() -> int:
             f"{verdict.states:,} states, {found} ({seconds:.0f} s)"
         )
     for bug in BUGS:
-        verdict = Checker(bug, kills=bug is Forgetful).check()
+        verdict = check_bug(bug)
         has_failed |= verdict.conflict is None
         print(f"{bug.__name__}: {verdict.states:,} states; {bug.__doc__}")
         for step in verdict.conflict or ("no conflict found",):

@@ -55,8 +55,10 @@ def run(rng: random.Random, agents: int, faults: int, liars: int, steps: int) ->
             if author < liars:
                 kind = rng.choice([Act.ATTEST, Act.COMMIT])
                 vote = Vote(kind, rng.randint(1, epoch + 1), rng.randrange(outcomes))
-            else:
+            elif signed[author]:
                 vote = rng.choice(sorted(signed[author], reverse=True)[:4])
+            else:
+                continue
             act(me, *rules[me].step(states[me], Heard(vote, 1 << author)))
     finals = {state.final.outcome for state in states if state.final is not None}
     commits = [vote for me in honest for vote in signed[me] if vote.act == Act.COMMIT]

@@ -1,23 +1,20 @@
-"""The limits of a certificate's fields, and the calls of earlier releases that build one."""
-
-import dataclasses
+"""The limits of a certificate's fields."""
 
 import cbor2
 import pytest
 
 import tmesh
-from tmesh.consensus.finality import Act, Certificate, ValueCertificate, Vote
+from tests.sw.node import stored_rounds
+from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.certificate import split
 from tmesh.consensus.finality.slot import Deciders, Slot
 from tmesh.consensus.wire import KeySet
 from tmesh.support.errors import InvalidCertificate, InvalidInput
-from tmesh_legacy.rounds.decision import Decision
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 WEST = tmesh.fuse(["west"]).verdict
 SUBJECT = {"slot": Slot("pad", 2), "deciders": Deciders(0b1111, 1), "verdict": WEST}
 ITEMS = cbor2.loads(ValueCertificate(**SUBJECT).encoded)
-DECISION = Decision(b"pad", 0b1111, 1, ("east",), 2)
 
 
 def with_labels(count):
@@ -67,20 +64,18 @@ def test_signatures_split_only_into_one_for_each_signer():
         split(0b100, b"aabb", 2)
 
 
-def test_the_released_calls_build_a_certificate_of_a_value_from_a_decision():
-    made = ValueCertificate.label_votes(DECISION, Vote(Act.ATTEST, 5, 0), 0b11, b"signed", WEST)
-    proof = {"act": Act.ATTEST, "epoch": 5, "signers": 0b11, "signatures": b"signed"}
-    assert made == ValueCertificate(**SUBJECT, **proof, labels=["east"])
-    assert made.decision == dataclasses.replace(DECISION, labels=("east", "west"))
-    with pytest.raises(InvalidInput, match="not that of the signed value"):
-        ValueCertificate(DECISION, made.vote, 0b11, b"signed", WEST)
-    with pytest.raises(InvalidInput, match="vote: no array of 3"):
-        ValueCertificate(made.decision, made.vote[:2], 0b11, b"signed", WEST)
-
-
-def test_the_released_calls_build_and_read_a_certificate_of_rounds():
-    decision, vote = Decision.of_all(b"pad", 4), Vote(Act.COMMIT, 3, 1)
-    made = Certificate.of(decision, vote, {a: decision.sign(SIGNERS[a], vote) for a in (0, 2, 3)})
-    read = Certificate.decode(made.encoded)
+def test_a_stored_certificate_of_rounds_proves_only_its_own_vote():
+    signers = [SIGNERS[agent] for agent in (0, 2, 3)]
+    read = stored_rounds.certify(signers, "Bru\u0308cke".encode(), ["east", "west"], 1, number=2)
     read.verify(KEYS)
-    assert (read.decision, read.vote, read.signers) == (decision, vote, 0b1101)
+    assert (read.slot, read.value, read.signers) == (Slot("Br\u00fccke", 2), "west", 0b1101)
+    tag, decision, *vote, signed_by, signatures = cbor2.loads(read.encoded)
+    forgeries = [(decision, [*vote[:2], 0]), (decision, [1, *vote[1:]]), (decision, [2, 2, 1])]
+    for place, other in enumerate([read.slot.resource, 3, ["east", "zest"], b"\x1d", 0]):
+        forgeries.append(([*decision[:place], other, *decision[place + 1 :]], vote))
+    for subject, cast in forgeries:
+        forged = Certificate.decode(cbor2.dumps([tag, subject, *cast, signed_by, signatures]))
+        with pytest.raises(InvalidCertificate, match="did not sign"):
+            forged.verify(KEYS)
+    with pytest.raises(InvalidCertificate, match="outcome"):
+        Certificate.decode(cbor2.dumps([tag, decision, *vote[:2], 2, signed_by, signatures]))

@@ -63,7 +63,7 @@ def test_a_third_may_not_lie() -> None:
 
 def test_the_way_to_a_final_decision() -> None:
     state, replies = RULES.begin()
-    assert replies == (Sign(enter(1)), Begin(1, ()))
+    assert replies == (Begin(1),)
     state, replies = RULES.step(state, Collapsed(1, 1))
     assert replies == (Sign(attest(1, 1)),)
     state, replies = RULES.step(state, Heard(attest(1, 1), OTHERS))
@@ -85,7 +85,7 @@ def test_only_its_own_commit_binds_until_a_higher_lock() -> None:
     state, _ = RULES.step(state, Heard(attest(1, 1), 0b1110))
     assert state.bound == Lock(1, 1)
     state, replies = RULES.step(state, Expired(1))
-    assert replies == (Sign(enter(2)), Begin(2, (1,)), Sign(attest(2, 1)))
+    assert replies == (Sign(enter(2)), Begin(2))
     state, replies = RULES.step(state, Heard(attest(3, 0), 0b1110))  # it goes there, and commits
     assert Sign(commit(3, 0)) in replies
     late, _ = RULES.step(RULES.begin()[0], Expired(1))
@@ -103,16 +103,17 @@ def test_one_message_moves_nobody() -> None:
     assert not replies
     state, replies = RULES.step(state, Heard(attest(3, 1), 0b0100))
     assert state.epoch == 3  # of two agents one is honest, and it was at least there
-    assert replies[:2] == (Sign(enter(3)), Begin(3, ()))
+    assert replies[:2] == (Sign(enter(3)), Begin(3))
 
 
 def test_the_clock_starts_when_enough_are_there() -> None:
     state, _ = RULES.begin()
-    state, replies = RULES.step(state, Heard(enter(1), 0b0010))
+    state, _ = RULES.step(state, Expired(1))
+    state, replies = RULES.step(state, Heard(enter(2), 0b0010))
     assert not replies
-    state, replies = RULES.step(state, Heard(enter(1), 0b0100))
-    assert replies == (Start(1),)
-    assert RULES.step(state, Heard(enter(1), 0b1000))[1] == ()
+    state, replies = RULES.step(state, Heard(enter(2), 0b0100))
+    assert replies == (Start(2),)
+    assert RULES.step(state, Heard(enter(2), 0b1000))[1] == ()
 
 
 def hear(*tallies: tuple[Vote, int], epoch: int = 1) -> State:
@@ -179,7 +180,7 @@ def test_each_agent_keeps_only_its_latest_entry() -> None:
     for vote, signers in ((commit(2, 5), 0b10), (enter(3), 0b110), (enter(5), 0b010)):
         state, _ = rules.step(state, Heard(vote, signers))
     state, _ = rules.step(state, Heard(enter(1), 0b1110))
-    entries = (enter(1), 0b1001), (enter(3), 0b100), (enter(5), 0b10)
+    entries = (enter(1), 0b1000), (enter(3), 0b100), (enter(5), 0b10)
     assert state.tallies == (*entries, (commit(2, 5), 0b10))
 
 
@@ -195,23 +196,22 @@ def test_the_latest_lock_of_each_outcome_stays_in_the_order_of_arrival() -> None
     locks = [(2, 5), (4, 6), (3, 5), (1, 6), (1, 7)]
     state = hear(*((attest(*lock), 0b1110) for lock in locks), epoch=9)
     assert state.locks == (Lock(4, 6), Lock(3, 5), Lock(1, 7))
-    assert RULES.step(state, Expired(9))[1] == (Sign(enter(10)), Begin(10, (5, 6, 7)))
+    assert RULES.step(state, Expired(9))[1] == (Sign(enter(10)), Begin(10))
 
 
-@pytest.mark.parametrize(("locks", "held"), [([(1, 6)], 5), ([(4, 6), (3, 7)], 6)])
-def test_a_bound_agent_attests_the_latest_lock_after_its_commit(
-    locks: list[tuple[int, int]], held: int
+@pytest.mark.parametrize(("locks", "free"), [([(1, 6)], {5}), ([(4, 6), (3, 7)], {5, 6, 7})])
+def test_a_restarted_agent_attests_its_last_commit_or_a_later_lock(
+    locks: list[tuple[int, int]], free: set[int]
 ) -> None:
     state, _ = RULES.resume([commit(1, 4), commit(2, 5), enter(9)])
     for lock in locks:
         state, _ = RULES.step(state, Heard(attest(*lock), 0b1110))
-    replies = Sign(enter(10)), Begin(10, (held,)), Sign(attest(10, held))
-    assert RULES.step(state, Expired(9))[1] == replies
+    assert {outcome for outcome in range(9) if RULES.step(state, Collapsed(9, outcome))[1]} == free
 
 
 def test_a_restart_finds_the_locks_of_its_commits_and_signs_a_missing_entry() -> None:
     state, replies = RULES.resume([attest(1, 4), commit(2, 5), attest(3, 5)])
-    assert (state.locks, replies) == ((Lock(2, 5),), (Sign(enter(3)), Begin(3, (5,))))
+    assert (state.locks, replies) == ((Lock(2, 5),), (Sign(enter(3)), Begin(3)))
 
 
 def test_the_commits_of_a_final_decision_outlast_the_horizon() -> None:
@@ -222,7 +222,7 @@ def test_the_commits_of_a_final_decision_outlast_the_horizon() -> None:
 def test_each_epoch_gets_its_own_timer_and_the_others_votes_are_not_the_agents() -> None:
     state = hear((enter(1), 0b1110))
     state, replies = RULES.step(state, Heard(enter(2), 0b1110))
-    assert replies == (Sign(enter(2)), Begin(2, ()), Start(2))
+    assert replies == (Sign(enter(2)), Begin(2), Start(2))
 
 
 def test_a_repeated_vote_returns_the_very_same_state() -> None:
@@ -253,7 +253,7 @@ def votes_of(state: State, author: int) -> int:
     return sum(signers >> author & 1 for _, signers in state.tallies)
 
 
-#: Of one author, as `tmesh_legacy.rounds.voter` states it.
+#: The most votes of one author, as `State` explains.
 MOST = 5 * (2 * HORIZON + 1) + 2
 
 epochs = st.sampled_from([1, 2, HORIZON, 1000, 10_000, (1 << 32) - 1])
@@ -341,7 +341,7 @@ def test_every_agent_resumes_with_its_own_votes() -> None:
         state, replies = rules.resume([enter(1), attest(1, 1), commit(1, 1), enter(2)])
         assert state.bound == Lock(1, 1)
         assert state.signers(commit(1, 1)) == 1 << me
-        assert replies == (Begin(2, (1,)), Sign(attest(2, 1)))
+        assert replies == (Begin(2),)
 
 
 @pytest.mark.slow
@@ -381,17 +381,9 @@ def test_no_schedule_makes_two_outcomes_final(
     assert verdict.states > 500
 
 
-#: The shortest ways to two final outcomes.
-STEPS = dict(zip(model_checker.BUGS, (10, 10, 14, 8, 9, 10, 4), strict=True))
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("bug", model_checker.BUGS)
-def test_the_checker_finds_planted_bugs(bug: type[Rules]) -> None:
-    kills = bug is model_checker.Forgetful
-    verdict = model_checker.Checker(bug, kills=kills).check()
-    assert verdict.conflict is not None
-    assert len(verdict.conflict) == STEPS[bug]
+def test_the_checker_finds_a_planted_bug_that_needs_three_epochs() -> None:
+    assert model_checker.check_bug(model_checker.AcceptsOlderLock).conflict
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ import tmesh
 from tmesh.consensus.finality import Act, Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Deciders, Slot
 from tmesh.consensus.wire import KeySet
-from tmesh.support.errors import InvalidCertificate, InvalidInput
+from tmesh.support.errors import InvalidCertificate
 
 KEYS, SIGNERS = KeySet.simulated(5, 0)
 SLOT, DECIDERS = Slot("pad", 2), Deciders(0b01111, 1)
@@ -81,7 +81,7 @@ def test_a_changed_certificate_is_invalid(changes, reason):
         ((1, 3), b"", "the bitmap is empty"),
         ((1, 4), 2, "2 of 4 agents are a third or more"),
         ((3,), 0, "epoch: "),
-        ((4,), 1, "outcome: it is not that of the signed value"),
+        ((4,), 1, "not canonical"),
         ((6,), "text", "signatures: "),
     ],
 )
@@ -90,12 +90,6 @@ def test_malformed_items_are_refused(path, item, reason):
     (items[path[0]] if len(path) == 2 else items)[path[-1]] = item
     with pytest.raises(InvalidCertificate, match=f"^no certificate: .*{reason}"):
         Certificate.decode(cbor2.dumps(items))
-
-
-def test_a_certificate_needs_its_subject():
-    for missing in ("slot", "deciders", "verdict"):
-        with pytest.raises(InvalidInput, match="needs a slot, its deciders and a verdict"):
-            dataclasses.replace(certify(), **{missing: None})
 
 
 def test_the_winner_keeps_the_callers_spelling_and_its_place_in_a_full_list():

@@ -8,46 +8,41 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import KeySet
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.rules import SwarmRules
 
 KEYS, SIGNERS = KeySet.simulated(7, 0)
 LINKS = [(0, 1), (0, 6), (1, 2), (3, 4)]
 
 
 def genesis(**changes: Any) -> Genesis:
-    fields = {"keys": KEYS, "faults": 2, "links": LINKS, "rules": SwarmRules()}
+    fields = {"keys": KEYS, "faults": 2, "links": LINKS, "sections": SectionRules()}
     return Genesis(**{**fields, **changes})
 
 
 def test_its_bytes_say_all_of_it() -> None:
-    for one in (genesis(), genesis(links=None), genesis(rules=SwarmRules(k=3, epsilon=0.05))):
+    for one in (
+        genesis(),
+        genesis(links=None),
+        genesis(sections=SectionRules(witnesses=3, beat=0.2)),
+        genesis(sections=None, rounds_table={"k": 3}),
+    ):
         read = Genesis.decode(one.encoded)
         assert read == one
-        assert (read.faults, read.links, read.rules) == (one.faults, one.links, one.rules)
+        assert (read.faults, read.links, read.sections) == (one.faults, one.links, one.sections)
         assert [read.keys[agent] for agent in range(7)] == [KEYS[agent] for agent in range(7)]
 
 
 def test_whatever_differs_makes_another_swarm() -> None:
     some = [genesis(keys=KeySet.simulated(7, 1)[0]), genesis(faults=1), genesis(links=LINKS[:3])]
     some += [genesis(), genesis(links=None), genesis(links=[])]
-    rules = SwarmRules()
-    others = {
-        "f": 14,
-        "amplify": "interfere",
-        "epsilon": 0.05,
-        "cap": 0.6,
-        "level": "off",
-        "early": True,
-    }
-    for name, value in rules.model_dump().items():
-        changed = {**rules.model_dump(), name: others.get(name, 2)}
-        assert changed[name] != value
-        some.append(genesis(rules=SwarmRules(**changed)))
+    others = {"window": 1.0, "witnesses": 2, "delta": 1.0, "beat": 1.0, "f": 14, "arithmetic": 2}
+    others |= {"teams": [{"prefix": "a", "agents": [1]}], "hashed_proposals": True, "ledger": 2}
+    some += [genesis(sections=SectionRules(**{name: value})) for name, value in others.items()]
+    some += [genesis(sections=None, rounds_table={"k": k}) for k in (8, 64)]
     assert len({one.id for one in some}) == len(some)
-    assert genesis() == Genesis(KEYS, 2, LINKS)
+    assert genesis() == Genesis(KEYS, 2, LINKS, sections=SectionRules())
     assert genesis() != object()
 
 
@@ -64,7 +59,6 @@ def test_its_signatures_count_in_this_swarm_alone() -> None:
     [
         (lambda: genesis(faults=3), "faults"),
         (lambda: genesis(keys=[KEYS[0]]), "not a KeySet"),
-        (lambda: genesis(rules={}), "not a KeySet and SwarmRules"),
         (lambda: genesis(links=[(1, 0)]), "link: 0 is no number from 2 to 6"),
         (lambda: genesis(links=[(1, 1)]), "link: 1 is no number from 2 to 6"),
         (lambda: genesis(links=[(1, 7)]), "link: 7 is no number from 2 to 6"),
@@ -73,9 +67,8 @@ def test_its_signatures_count_in_this_swarm_alone() -> None:
         (lambda: genesis(links=[(1, 2, 3)]), "link: no array of 2"),
         (lambda: genesis().signer(3, SIGNERS[2].secret), "secret: it is not that of agent 3"),
         (lambda: genesis().signer(7, SIGNERS[2].secret), "author: 7 is no number from 0 to 6"),
-        (lambda: SwarmRules(kappa=3), "kappa: Input should be 1, 2, 4 or 8, not 3"),
-        (lambda: SwarmRules(f=17), "f: "),
-        (lambda: SwarmRules(colour=1), "colour: Extra inputs are not permitted"),
+        (lambda: SectionRules(f=17), "f: "),
+        (lambda: SectionRules(colour=1), "colour: Extra inputs are not permitted"),
     ],
 )
 def test_a_bad_one_is_refused(make: Callable[[], object], reason: str) -> None:
@@ -130,15 +123,3 @@ def test_the_largest_one_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_other_rules_are_refused(rules: Any) -> None:
     with pytest.raises(InvalidInput):
         Genesis.decode(cbor2.dumps([*PARTS[:4], rules], canonical=True))
-
-
-def test_a_copy_with_other_rules_has_their_limits() -> None:
-    rules = SwarmRules(cap=0.5, f=16)
-    assert (rules.most, rules.one) == (1 << 15, 1 << 16)
-    assert rules.model_copy(update={"cap": 0.25}).most == 1 << 14
-    assert rules.most == 1 << 15
-
-
-def test_statements_end_after_twice_the_averaging_of_an_epoch() -> None:
-    rules = SwarmRules(averaging=10)
-    assert [rules.last(epoch) for epoch in (1, 3, 16, 17)] == [20, 60, 320, 320]

@@ -44,5 +44,5 @@ def test_the_version_can_rise_but_not_fall():
 
 @pytest.mark.parametrize("rule", [0, 1, 3, 2.0, "2"])
 def test_each_version_has_one_spelling(rule):
-    with pytest.raises(InvalidInput, match=r"\Aledger: it must be false, true for version 1, or 2"):
+    with pytest.raises(InvalidInput, match=r"\Aledger: it must be false, true or 2"):
         SectionRules(ledger=rule)

@@ -30,14 +30,14 @@ from tmesh.consensus.seam import Persist, SetTimer
 from tmesh.consensus.sections import Collapse, Excluded, Slot, aggregator, offers
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly
 from tmesh.consensus.sections.frame import decode_frame, encode_frames
-from tmesh.consensus.sections.items import OPENINGS, Item, sign_item
+from tmesh.consensus.sections.items import Item
 from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, Gossip
 from tmesh.consensus.sections.notes import Quorum, Tally, decode_note
-from tmesh.consensus.sections.proposal import encode_proposal
+from tmesh.consensus.sections.proposal import Listing, encode_proposal
 from tmesh.consensus.sections.quick_turns import QuickTurns
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bls import Scheme
-from tmesh.fusion import Point, Transaction, encode_evidence
+from tmesh.fusion import Point, Transaction
 from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion
 
 from .harness import HOP, STAND_IN, Host, Swarm
@@ -45,16 +45,14 @@ from .oracle import ATTEST, COMMIT, EXHIBIT, OPENING, PROPOSAL, Oracle, require
 
 
 class Usurper(Colluder):
-    """Ignores locks as a proposer. It proposes a new opening, with the others' or alone."""
+    """Ignores locks as a proposer. It proposes its section, or a random part of it."""
 
     def forge(self, to: int, slot: Slot, item: Item) -> bytes | None:
         if item.topic.form != PROPOSAL or slot.id not in self.instances:
             return item.body
-        rng, signer = self.collusion.rng, self.collusion.signers[self.me]
-        report = encode_evidence(Point([rng.choice([-500, 500])]), self.me)
-        section = self.instances[slot.id].section.items if rng.random() < 0.7 else []
-        others = [entry for entry in section if entry.author != self.me]
-        return encode_proposal([*others, sign_item(signer, slot, OPENINGS, report)])
+        rng, section = self.collusion.rng, self.instances[slot.id].section.items
+        share = rng.choice([1, 1, 0.7, 0.3])
+        return encode_proposal(Listing.of_section([i for i in section if rng.random() < share]))
 
 
 class SumForger(Colluder):
@@ -135,7 +133,7 @@ class Schedule(Swarm):
         links = draw_sparse_links(self.honest, liars, rng) if rng.random() < 0.5 else None
         self.witnesses = rng.choice([1, faults + 1])
         rules = {"window": 0.1, "delta": 0.08, "beat": self.beat, "witnesses": self.witnesses}
-        super().__init__(size, links=links, scheme=scheme, hashed_proposals=seed % 2 == 1, **rules)
+        super().__init__(size, links=links, scheme=scheme, **rules)
         # With short trees, flooding and later epochs begin during the storm.
         self.tree_beats = rng.choice([0, aggregator.TREE_BEATS]) if scheme else 0
         self.storm = rng.choice([0, 1, 1.5, 2, 2, 3])

@@ -52,7 +52,7 @@ class Siege(Swarm):
         witnesses = rng.choice([self.faults + 1, 2 * self.faults + 1])
         self.frame_bytes = 1452 if rng.random() < 0.2 else None
         rules = {"window": WINDOW, "delta": DELTA, "beat": BEAT, "witnesses": witnesses}
-        super().__init__(size, links=links, hashed_proposals=rng.random() < 0.5, **rules)
+        super().__init__(size, links=links, **rules)
         collusion = Collusion({liar: self.signers[liar] for liar in self.liars}, rng)
         collusion.frame_bytes = self.frame_bytes
         for liar in self.liars:

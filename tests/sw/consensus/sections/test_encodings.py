@@ -275,7 +275,7 @@ def test_a_labelled_certificate_keeps_slot_deciders_and_epoch():
 
 def test_a_padded_proposal_is_refused():
     with pytest.raises(InvalidInput, match="not canonical"):
-        decode_proposal(dumps([[3, 0, b"", b"\1\0", S]]))
+        decode_proposal(dumps([b"\1\0", bytes(32)]))
 
 
 def test_only_deciders_propose_and_they_take_turns_from_epoch_two():

@@ -63,7 +63,7 @@ def test_bad_rules_are_refused(rules: dict[str, Any]) -> None:
 
 
 def test_an_agent_refuses_rounds_and_unknown_arithmetic() -> None:
-    with pytest.raises(InvalidInput, match="runs rounds"):
+    with pytest.raises(InvalidInput, match="no rules of sections"):
         SectionAgent(Genesis(KEYS, 2), SIGNERS[0])
     with pytest.raises(NotSupported, match="arithmetic 99"):
         SectionAgent(make_genesis(arithmetic=99), SIGNERS[0])

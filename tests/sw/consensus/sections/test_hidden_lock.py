@@ -1,25 +1,12 @@
-"""The schedule that rules out *Keep*.
+"""A liar that hides each lock delays a decision only until the first honest proposer.
 
 In each epoch, two honest agents attest one value and the third another. Byzantine agent 3 completes
 the lock in private, and shows it to one agent just before the epoch ends. The others hear of it
-promptly, but in the next epoch: under *Keep*, they have already attested the previous lock.
+promptly, but in the next epoch.
 """
-
-from collections import Counter
 
 import pytest
 
-from tmesh.consensus.finality.rules import (
-    Act,
-    Collapsed,
-    Expired,
-    Heard,
-    Message,
-    Rules,
-    Sign,
-    State,
-    Vote,
-)
 from tmesh.consensus.seam import SetTimer
 from tmesh.consensus.sections import Collapse, Slot
 from tmesh.consensus.sections.items import Form, Topic
@@ -27,36 +14,9 @@ from tmesh.fusion import Point, fuse
 
 from .harness import HOP, Swarm
 
-HONEST = range(3)
-
-
-def test_hidden_locks_stall_the_rules_of_rounds() -> None:
-    states, signed = [State() for _ in HONEST], Counter[Vote]()
-
-    def tell_agent(agent: int, message: Message) -> None:
-        states[agent], replies = Rules(agent, 0b1111, 1).step(states[agent], message)
-        signed.update({reply.vote: 1 << agent for reply in replies if isinstance(reply, Sign)})
-
-    # Opinions differ at first. From epoch 4 on they are unanimous, but each agent has committed.
-    # The schedule then repeats every six epochs.
-    opinions = {1: (0, 0, 1), 2: (0, 1, 1), 3: (0, 1, 0)}
-    for epoch in range(1, 41):
-        for agent in HONEST:
-            tell_agent(agent, Collapsed(epoch, opinions.get(epoch, (0, 0, 0))[agent]))
-        for vote in [vote for vote in signed if vote.epoch >= epoch - 1]:
-            for agent in HONEST:  # every vote that an honest agent knows reaches all of them
-                tell_agent(agent, Heard(vote, signed[vote]))
-        lock = Vote(Act.ATTEST, epoch, (epoch - 1) % 2)
-        assert signed[lock].bit_count() == 2
-        signed[lock] |= 0b1000
-        tell_agent((epoch - 1) % 3, Heard(lock, signed[lock]))
-        for agent in HONEST:
-            tell_agent(agent, Expired(epoch))
-    assert [(state.epoch, state.final) for state in states] == 3 * [(41, None)]
-
 
 class HiddenLocks(Swarm):
-    """Plays the same schedule against whole agents."""
+    """Plays that schedule against whole agents."""
 
     def __init__(self, slot: Slot) -> None:
         super().__init__(scripted=[3], window=2.1)

@@ -211,7 +211,7 @@ def test_a_section_beyond_a_mebibyte_is_proposed_even_without_the_rule():
 def test_a_proposal_by_hashes_brings_the_opening_that_only_its_proposer_holds(kind):
     """The liar shows the proposer one opening at the last moment, and all others another."""
     proposer, *others, liar = draw_order(PAD.id, 0b1111)
-    swarm = kind(scripted=[liar], hashed_proposals=True)
+    swarm = kind(scripted=[liar])
     for agent in swarm.hosts:
         swarm.call(agent, "open", PAD, Point([agent]))
     swarm.island = {others[0]}
@@ -236,10 +236,9 @@ def test_a_proposal_by_hashes_brings_the_opening_that_only_its_proposer_holds(ki
         assert (certificate.epoch, lie) == (2, swarm.sign_opening(liar, Point([-9])).body)
 
 
-@pytest.mark.parametrize(("has_rule", "collapses"), [(True, 1), (False, 0)])
-def test_a_short_section_is_taken_by_its_hashes_only_under_the_rule(has_rule, collapses):
+def test_a_proposed_section_is_fused_only_from_the_items_that_it_names():
     proposer, me, *others = draw_order(PAD.id, 0b1111)
-    swarm = Swarm(scripted=[proposer, *others], hashed_proposals=has_rule)
+    swarm = Swarm(scripted=[proposer, *others])
     section = [swarm.sign_opening(author, Point([author])) for author in range(4)]
     entries = [swarm.sign_item(author, Topic(Form.ENTER, 2)) for author in others]
     swarm.inject_gossip(proposer, me, *entries, *(i for i in section if i.author != proposer))
@@ -251,18 +250,18 @@ def test_a_short_section_is_taken_by_its_hashes_only_under_the_rule(has_rule, co
         swarm.inject_gossip(proposer, me, wrap_exhibit(unfit, 2))
     assert not swarm.list_effects(me, Collapse)
     swarm.inject_gossip(proposer, me, wrap_exhibit(named, 2))
-    assert [len(job.reports) for job in swarm.list_effects(me, Collapse)] == collapses * [4]
+    assert [len(job.reports) for job in swarm.list_effects(me, Collapse)] == [4]
 
 
-@pytest.mark.parametrize("form", [Listing.of_section, list])
-def test_no_message_makes_an_agent_decode_a_proposal_again(form):
+def test_no_message_makes_an_agent_decode_a_proposal_again():
     """A proposal may have a megabyte, and one message can hold thousands of exhibits."""
     proposer, me, *others = draw_order(PAD.id, 0b1111)
-    swarm = Swarm(scripted=[proposer, *others], hashed_proposals=True)
+    swarm = Swarm(scripted=[proposer, *others])
     section = [swarm.sign_opening(author, Point([author])) for author in range(4)]
     entries = [swarm.sign_item(author, Topic(Form.ENTER, 2)) for author in others]
     swarm.inject_gossip(proposer, me, *entries, *(i for i in section if i.author != proposer))
-    proposal = swarm.sign_item(proposer, Topic(Form.PROPOSAL, 2), encode_proposal(form(section)))
+    body = encode_proposal(Listing.of_section(section))
+    proposal = swarm.sign_item(proposer, Topic(Form.PROPOSAL, 2), body)
     swarm.inject_gossip(proposer, me, proposal)
     junk = [wrap_exhibit(swarm.sign_opening(proposer, Point([x])), 2) for x in range(10, 60)]
     with mock.patch(f"{Instance.__module__}.decode_proposal", wraps=decode_proposal) as decode:

@@ -7,7 +7,7 @@ import pytest
 from tmesh.consensus.genesis.section_rules import Team
 from tmesh.consensus.sections import Excluded, Slot, SlotCertificate
 from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, prove_fraud
-from tmesh.consensus.sections.proposal import Proposal, encode_proposal, find_proposer
+from tmesh.consensus.sections.proposal import Listing, Proposal, encode_proposal, find_proposer
 from tmesh.fusion import Value
 from tmesh.support.errors import InvalidCertificate
 
@@ -71,9 +71,8 @@ ITEMS = {
     "proof from two slots": prove_fraud(OPENING, SWARM.sign_opening(1, "west", OTHER)),
     "proof from two authors": prove_fraud(OPENING, SWARM.sign_opening(2, "west")),
     "proposal out of turn": sign_proposal(LOCK, turn=3),
-    "proposed forgery": sign_proposal([OPENING._replace(author=0)]),
-    "proposed author twice": sign_proposal([OPENING, SWARM.sign_opening(1, "west")]),
-    "proposed votes": sign_proposal(LOCK.votes),
+    "proposed outsider": sign_proposal(Listing.of_section([SWARM.sign_opening(5, "east")])),
+    "proposed author twice": sign_proposal(Listing(0b10, bytes(64))),
     "proposed short lock": sign_proposal(SWARM.sign_certificate([1, 2], ATTESTS, EAST)),
     "proposed foreign lock": sign_proposal(SWARM.sign_certificate(QUORUM, ATTESTS, EAST, OTHER)),
 }

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tmesh.consensus.finality.proposal_rules import ProposalRules
+from tmesh.consensus.finality.rules import Rules
 from tmesh.consensus.sections import instance
 from tmesh.consensus.sections.ballot import Ballot
 from tmesh.consensus.sections.relay import Relay
@@ -37,9 +37,9 @@ BUGS: dict[str, tuple[object, str, object, str]] = {
     "no journal": (AgentScope, "persist", AgentScope.remember_entry, "sent before stored"),
     "restart forgets votes": (Ballot, "resume", return_always(None), "twice|abandoned"),
     "abstains after opening": (Section, "has_opened", False, "signed twice: form 3"),
-    "small quorum": (ProposalRules, "quorum", 2, "without a lock|two values"),
-    "commits do not bind": (ProposalRules, "_is_free_for", return_always(True), "abandoned"),
-    "any proposal covers": (instance, "bitmap", return_always(-1), "left out"),
+    "small quorum": (Rules, "quorum", 2, "without a lock|two values"),
+    "commits do not bind": (Rules, "_is_free_for", return_always(True), "abandoned"),
+    "any proposal covers": (instance.Listing, "covers", return_always(True), "left out"),
     "closes at once": (Section, "try_closing", close_at_once, "left out|unfit"),
     "no proposals": (instance.Instance, "_propose", return_always(None), "no end"),
     "no repair of losses": (Relay, "_beat", return_always(None), "no end"),

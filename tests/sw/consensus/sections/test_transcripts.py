@@ -7,7 +7,7 @@ import pytest
 from tmesh.consensus.genesis.section_rules import Team
 from tmesh.consensus.sections import Asked, Collapse, Excluded, Finalised, Late, Provisional, Slot
 from tmesh.consensus.sections.items import Form, Topic
-from tmesh.consensus.sections.proposal import encode_proposal, find_proposer
+from tmesh.consensus.sections.proposal import Listing, encode_proposal, find_proposer, wrap_exhibit
 from tmesh.fusion import Point, Value
 from tmesh.support.errors import InvalidInput
 
@@ -125,8 +125,9 @@ def test_a_censoring_proposer_only_wastes_its_epoch() -> None:
         swarm.inject_gossip(3, agent, swarm.sign_opening(3, lie, slot), slot=slot)
     swarm.run_until(0.2)
     without_0 = [swarm.sign_opening(a, Point([x]), slot) for a, x in {1: 20, 2: 30, 3: 99}.items()]
-    proposal = swarm.sign_item(3, Topic(Form.PROPOSAL, 2), encode_proposal(without_0), slot)
-    swarm.inject_gossip(3, 0, proposal, slot=slot)
+    body = encode_proposal(Listing.of_section(without_0))
+    proposal = swarm.sign_item(3, Topic(Form.PROPOSAL, 2), body, slot)
+    swarm.inject_gossip(3, 0, proposal, wrap_exhibit(without_0[-1], 2), slot=slot)
     swarm.run_until(5)
     assert swarm.collect_sent(proposal.topic) == {proposal}
     assert swarm.list_results(slot) == 3 * [20]

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from tmesh.consensus.sections.items import Form, Topic, prove_fraud
 from tmesh.consensus.sections.message import Gossip
-from tmesh.consensus.sections.proposal import encode_proposal, find_proposer
+from tmesh.consensus.sections.proposal import Listing, encode_proposal, find_proposer
 
 from .harness import PAD, Swarm
 from .vectors import build_vectors
@@ -37,7 +37,7 @@ def test_agents_give_the_vectors() -> None:
         "record of agent 0's opening": swarm.hosts[0].records[1],
         "message with that opening": swarm.sent[0],
         "fingerprint of that opening": max(fingerprints),
-        "proposal with a proof against agent 3": encode_proposal(section),
+        "proposal with a proof against agent 3": encode_proposal(Listing.of_section(section)),
         "proposal of the lock of agents 0 to 2": encode_proposal(lock),
         "certificate of agents 0 to 2": certificate.encoded,
     }

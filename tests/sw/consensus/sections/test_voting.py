@@ -7,7 +7,13 @@ from tmesh.consensus.sections import Collapse, Provisional
 from tmesh.consensus.sections.instance import Instance
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic
 from tmesh.consensus.sections.message import Gossip
-from tmesh.consensus.sections.proposal import decode_proposal, draw_order, encode_proposal
+from tmesh.consensus.sections.proposal import (
+    Listing,
+    decode_proposal,
+    draw_order,
+    encode_proposal,
+    wrap_exhibit,
+)
 from tmesh.consensus.sections.records import Content, JournalEntry
 from tmesh.support.errors import InvalidInput
 
@@ -42,7 +48,12 @@ class Voter(Bench):
         self.hear(*(self.swarm.sign_item(author, topic, body) for author in self.others[:count]))
 
     def hear_proposal(self, proposal, epoch=2, author=SECOND):
-        self.hear(self.swarm.sign_item(author, Topic(PROPOSAL, epoch), encode_proposal(proposal)))
+        """Hear a lock, or a section's hashes and then its items."""
+        items = proposal if isinstance(proposal, list | tuple) else None
+        body = encode_proposal(proposal if items is None else Listing.of_section(items))
+        self.hear(self.swarm.sign_item(author, Topic(PROPOSAL, epoch), body))
+        for item in items or ():
+            self.hear(wrap_exhibit(item, epoch))
 
     def lock(self, epoch, value, form=ATTEST):
         return self.swarm.sign_certificate(self.others, Topic(form, epoch), value)
@@ -196,7 +207,7 @@ def test_a_lock_starts_the_window_and_establishes_the_slot():
 @pytest.mark.parametrize("has_lock", [False, True])
 def test_the_proposer_sends_its_lock_or_else_its_section_after_a_third_of_the_epoch(has_lock):
     voter = Voter(SECOND)
-    proposal = tuple(voter.close())
+    proposal = Listing.of_section(voter.close())
     if has_lock:
         voter.ballot.adopt(proposal := voter.lock(1, EAST))
     voter.hear_votes(ENTER, 2)
@@ -256,11 +267,16 @@ def test_a_proposal_without_an_author_of_the_closed_section_is_not_collapsed():
     assert voter.take(Collapse) == []
 
 
-def test_a_proposal_may_not_forge_the_signature_of_a_known_opening():
+def test_a_proposal_may_not_forge_the_signature_of_an_opening():
     voter = Voter()
     first, *others = voter.close()
+    voter.hear_proposal([first._replace(signature=bytes(64)), *others])
+    assert first.signature in {
+        item.signature for item in voter.scope.pool.select(Topic(Form.EXHIBIT, 2))
+    }
+    unknown = voter.swarm.sign_opening(3, "north")._replace(signature=first.signature)
     with pytest.raises(InvalidInput, match="did not sign"):
-        voter.hear_proposal([first._replace(signature=bytes(64)), *others])
+        Voter().hear_proposal([unknown])
 
 
 def test_a_false_offer_is_refused_and_an_outdated_one_is_not_read():

@@ -32,10 +32,8 @@ def build_vectors(given: dict[str, Any]) -> dict[str, bytes]:
     opening = [3, 0, east, b"\1", sign_body(3, 0, east, 0)]
     message = ["s1", *slot, [[3, 0, b"\1"]], 0, b"", b"", 0, [opening], b"", b"", b""]
     fraud = hash_bytes(east) + hash_bytes(west) + sign_body(3, 0, west, 3)
-    section = [
-        [3, 0, east, b"\7", sign_body(3, 0, east, 0, 1, 2)],
-        [4, 0, fraud, b"\x08", sign_body(3, 0, east, 3)],
-    ]
+    exhibits = [*3 * [b"\3" + east], b"\4" + fraud]
+    listing = [b"\x0f", b"".join(map(hash_bytes, exhibits))]
     order = sorted(range(4), key=lambda agent: hash_bytes(slot_id + agent.to_bytes(4)))
     return {
         "genesis": genesis,
@@ -45,7 +43,7 @@ def build_vectors(given: dict[str, Any]) -> dict[str, bytes]:
         "record of agent 0's opening": b"\x12" + slot_id + dumps([*slot, dumps([opening])]),
         "message with that opening": dumps(message),
         "fingerprint of that opening": hash_bytes(hash_bytes(bytes(4) + east))[:16],
-        "proposal with a proof against agent 3": dumps(section),
+        "proposal with a proof against agent 3": dumps(listing),
         "proposal of the lock of agents 0 to 2": dumps(certify_votes(1)),
         "certificate of agents 0 to 2": certify_votes(2),
     }

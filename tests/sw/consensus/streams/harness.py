@@ -61,7 +61,8 @@ class Links:
 def make_genesis(size, links=None, previous=b"", *, is_real=False, **rules):
     keys = KeySet if is_real else CheapKeys
     public = keys.skip_curve_check([derive_signer(seed).public for seed in range(size)])
-    return Genesis(public, (size - 1) // 3, links, None, previous, sections=SectionRules(**rules))
+    sections = SectionRules(**rules)
+    return Genesis(public, (size - 1) // 3, links, previous=previous, sections=sections)
 
 
 class Swarm(StreamSimulation):

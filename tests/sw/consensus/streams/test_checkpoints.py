@@ -295,7 +295,6 @@ def test_openings_with_the_audit_flag_of_release_0_5_count_like_any_other(monkey
     assert (list_flags(plain), list_flags(old)) == ({0}, {1})
     assert old.list_certificates(0) == plain.list_certificates(0)
     assert check_chain(old.list_certificates(0)) >= 3
-    assert not any(job.audit for job in old.select(Collapse))
 
 
 def list_flags(swarm):

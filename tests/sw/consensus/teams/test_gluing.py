@@ -15,7 +15,6 @@ from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.fusion import KINDS, Value
-from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_mesh import Alignment
 from tmesh.node.members import Swarm
 
@@ -57,14 +56,12 @@ def test_the_digest_ignores_order_repeats_signers_and_the_form_of_certificates()
     assert glue(certificates[:3]).digest not in digests
 
 
-def test_a_round_keeps_its_digest_when_its_swarm_moves_to_arithmetic_5():
+def test_a_round_keeps_its_digest_when_its_swarm_changes_its_rules():
     older, certificates = CHAIN.genesis, CHAIN.certify_all()
     rules = SectionRules(arithmetic=5, teams=CHAIN.teams)
     newer = Genesis(older.keys, 0, previous=older.id, sections=rules)
     swarm = mock.Mock(Swarm, geneses=[older, newer])
-    with mock.patch.object(CountingCore, "run_program") as requests:
-        assert tmesh.glue(certificates, swarm).digest == glue(certificates).digest
-    assert not requests.called
+    assert tmesh.glue(certificates, swarm).digest == glue(certificates).digest
 
 
 def test_a_missing_team_gives_two_parts_that_are_right_in_themselves():
@@ -150,15 +147,6 @@ def test_a_section_with_over_f_contradictions_gives_no_frame_by_itself(turned):
     glued = glue([false, *swarm.certify_all()[1:]], swarm)
     assert glued.reasons.tolist() == ["disputed"] * 2 + [""] * 14
     assert measure_error(glued.frames, swarm.truth, range(2, 16)) < 0.1
-
-
-@pytest.mark.parametrize("turned", [range(7), [4, 5, 5, 6, 6, 6]])
-def test_three_contradictions_sufficed_in_release_0_11(turned):
-    swarm = SignedSwarm([range(12), range(4, 14), range(4, 16)])
-    false = swarm.certify(0, turned=turned)
-    glued = glue([false, *swarm.certify_all()[1:]], swarm, release="0.11")
-    assert glued.reasons.tolist() == ["disputed"] * 4 + [""] * 12
-    assert measure_error(glued.frames, swarm.truth, range(4, 16)) < 0.1
 
 
 @pytest.mark.parametrize(("others", "backed"), [(4, False), (30, True)])
@@ -301,7 +289,6 @@ def test_a_result_survives_json():
         ({"certificates": b"bytes"}, "must be a list"),
         ({"certificates": ["a.cert"]}, r"certificates\[0\] must be a certificate"),
         ({"swarm": None}, "swarm must be"),
-        ({"swarm": Genesis(CHAIN.genesis.keys, 0)}, "protocol rounds"),
         ({"resilience": -1}, "resilience"),
         ({"tolerance_degrees": float("nan")}, "tolerance"),
     ],
@@ -322,8 +309,3 @@ def test_tolerated_liars_in_an_overlap_cost_no_other_agent_its_frame():
     glued = glue(certificates, swarm)
     assert np.flatnonzero(~glued.granted).tolist() == [21, 22, 23]
     assert measure_error(glued.frames, swarm.truth, np.flatnonzero(glued.granted)) < 0.1
-    # One release kept only the overlap's honest agents, and the one before it split the teams.
-    assert glue(certificates, swarm, release="0.11").granted.sum() == 11
-    assert glue(certificates, swarm, release="0.10").contested == (("0/", "1/"),)
-    with pytest.raises(tmesh.InvalidInput, match=r"release must be '0\.10' or '0\.11', not 0\.1"):
-        glue(certificates, swarm, release=0.10)

@@ -1,37 +1,34 @@
-"""A slot keeps its value across changes of members, and across the move from *rounds*."""
+"""A slot keeps its value across changes of members."""
 
 import asyncio
-import contextlib
 import shutil
 
 import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
+from tests.sw.node import stored_rounds
 from tests.sw.node.swarms import (
     EAST,
     WEST,
     decide_all,
     make_folders,
+    make_rounds_swarm,
     make_swarm,
     read_cards,
     running,
     simulated,
 )
-from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.finality.rules import Rules
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.node.handover import seal_transfer
 from tmesh.node.home import SWARM, Home
+from tmesh.node.members import name_reserved_slot
 from tmesh.node.node import Node
-from tmesh.node.protocols import name_reserved_slot
-from tmesh.node.storage.archive import Archive
 from tmesh.node.testnet import find_members
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.decision import succession
-from tmesh_legacy.rounds.rules import RULES
 
 
 async def change_members(nodes, folders, rules=None):
@@ -61,8 +58,7 @@ def certify_offline(folders, new_folders, rules):
     swarm, signers = Home(folders[0]).swarm, [Home(folder).signer for folder in folders]
     proposal = swarm.successor(read_cards(new_folders), rules=rules)
     if swarm.sections is None:
-        decision, vote = succession(swarm.genesis, proposal.genesis), Vote(Act.COMMIT, 1, 1)
-        result = Certificate.of(decision, vote, {s.author: decision.sign(s, vote) for s in signers})
+        result = stored_rounds.approve(signers, proposal)
     else:
         slot, topic = name_reserved_slot(swarm.genesis), Topic(Form.COMMIT, 1)
         value = tmesh.fuse([proposal.genesis.id.hex()]).verdict
@@ -73,32 +69,31 @@ def certify_offline(folders, new_folders, rules):
         proposal.certified(result).save(folder / SWARM)
 
 
-@pytest.mark.parametrize(
-    ("before", "after"),
-    [(None, None), (RULES, SectionRules()), (RULES, None)],
-    ids=["sections", "rounds to sections", "rounds"],
-)
+STARTS = pytest.mark.parametrize("make", [make_swarm, make_rounds_swarm], ids=["new", "migrated"])
+
+
+@STARTS
 @simulated
-async def test_final_slots_and_beliefs_outlast_a_new_member(tmp_path, before, after):
-    old = make_swarm(tmp_path / "old", rules=before)
+async def test_final_slots_and_beliefs_outlast_a_new_member(tmp_path, make):
+    old = make(tmp_path / "old")
     new = [*old[:3], *make_folders(tmp_path / "new", 1)]
     async with running(old[:3]) as nodes:
         first, *_ = await decide_all(nodes, "pad", EAST)
         for node in nodes:
             node.believe("dock", WEST)
-        await change_members(nodes, new, after)
+        await change_members(nodes, new)
     async with running(new) as nodes:
         assert {result.label for result in await decide_all(nodes, "pad", WEST)} == {"east"}
         assert (await nodes[3].decide("dock", {"east": 0.6, "west": 0.4})).label == "west"
     Home(new[3]).swarm.verify(first)
 
 
-@pytest.mark.parametrize("before", [None, RULES], ids=["sections", "rounds"])
+@STARTS
 @simulated
-async def test_strangers_inherit_a_value_that_may_be_final(tmp_path, before, monkeypatch):
+async def test_strangers_inherit_a_value_that_may_be_final(tmp_path, make, monkeypatch):
     """A Byzantine member could hold the certificate that no honest one has."""
     monkeypatch.setattr(seal_transfer, "PART_BYTES", 100)
-    old, new = make_swarm(tmp_path / "old", rules=before), make_folders(tmp_path / "new", 4)
+    old, new = make(tmp_path / "old"), make_folders(tmp_path / "new", 4)
     await commit_without_certificate(old, "pad", EAST, monkeypatch)
     certify_offline(old, new, SectionRules())
     async with running(new) as nodes, running(old[:2]) as leavers:
@@ -124,10 +119,10 @@ async def test_a_lock_passes_through_a_genesis_that_never_ran(tmp_path, monkeypa
         assert (await decide_all(nodes, "meet", tmesh.Point([2])))[0].value == [1]
 
 
-@pytest.mark.parametrize("before", [None, RULES], ids=["sections", "rounds"])
+@STARTS
 @simulated
-async def test_a_node_that_was_off_gets_the_new_swarm_file(tmp_path, before):
-    folders = make_swarm(tmp_path, rules=before)
+async def test_a_node_that_was_off_gets_the_new_swarm_file(tmp_path, make):
+    folders = make(tmp_path)
     old_file = (folders[0] / SWARM).read_bytes()
     async with running(folders[:3]) as nodes:
         await change_members(nodes, folders, SectionRules(window=1.0))
@@ -188,14 +183,11 @@ async def test_a_team_without_its_seals_blocks_only_its_own_resources(tmp_path):
 
 @simulated
 async def test_two_old_certificates_of_one_slot_are_reported(tmp_path):
-    folders = make_swarm(tmp_path, rules=RULES)
-    signers, vote = [Home(folder).signer for folder in folders], Vote(Act.COMMIT, 1, 0)
+    folders = make_rounds_swarm(tmp_path)
+    signers = [Home(folder).signer for folder in folders]
     for folder, winner in zip(folders, ["a", "a", "b", "b"], strict=True):
-        decision = Node(folder).decision("pad", [winner, "free"])
-        signed = {signer.author: decision.sign(signer, vote) for signer in signers}
-        with contextlib.closing(Archive(Home(folder).archive)) as archive:
-            archive.add(Certificate.of(decision, vote, signed))
-    certify_offline(folders, folders, SectionRules())
+        certificate = stored_rounds.certify(signers, b"pad", [winner, "free"], 0)
+        stored_rounds.write_archive(folder, certificate)
     async with running(folders) as nodes:
         await decide_all(nodes, "pad", EAST, 1)
         with pytest.raises(

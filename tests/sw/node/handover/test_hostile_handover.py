@@ -10,16 +10,18 @@ import cbor2
 import pytest
 
 import tmesh
+from tests.sw.node import stored_rounds
 from tests.sw.node.swarms import (
     EAST,
     WEST,
     decide_all,
     make_folders,
+    make_rounds_swarm,
     make_swarm,
+    read_cards,
     running,
     simulated,
 )
-from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.wire import Signer, keys
 from tmesh.node import catch_up
@@ -29,9 +31,6 @@ from tmesh.node.home import SEALS, SUCCESSORS, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh_legacy.rounds.agent.message import VERSION
-from tmesh_legacy.rounds.decision import Decision
-from tmesh_legacy.rounds.rules import RULES
 
 from .test_handover import certify_offline, change_members
 
@@ -49,8 +48,7 @@ def deliver(node, subject, body):
 
 
 def sign_rounds_lock(signers, resource, labels):
-    decision, vote = Decision.of_all(resource, len(signers), labels=labels), Vote(Act.ATTEST, 1, 0)
-    return Certificate.of(decision, vote, {s.author: decision.sign(s, vote) for s in signers})
+    return stored_rounds.certify(signers, resource, labels, 0, stored_rounds.LOCK)
 
 
 def sign_approvals(folders, proposal):
@@ -59,8 +57,8 @@ def sign_approvals(folders, proposal):
 
 
 def make_moved_swarm(place):
-    """Return the folders of a swarm that has left *rounds*, and its old signers."""
-    folders = make_swarm(place, rules=RULES)
+    """Return the folders of a swarm that has voted to leave *rounds*, and its old signers."""
+    folders = make_rounds_swarm(place)
     signers = [Home(folder).signer for folder in folders]
     certify_offline(folders, folders, SectionRules())
     return folders, signers
@@ -69,7 +67,7 @@ def make_moved_swarm(place):
 @simulated
 async def test_a_number_too_long_to_print_stops_no_node(tmp_path):
     async with running(make_swarm(tmp_path)[:1]) as (node,):
-        deliver(node, Subject.CATCH_UP, [VERSION, 1 << 20_000, b""])
+        deliver(node, Subject.CATCH_UP, [catch_up.VERSION, 1 << 20_000, b""])
         assert node.status()["refused"] == 1
 
 
@@ -129,9 +127,10 @@ async def test_keys_that_no_quorum_chose_are_not_examined(tmp_path, subject):
 @pytest.mark.parametrize("padded", ["certificate", "members"])
 def test_a_swarm_file_cannot_be_padded(tmp_path, padded):
     """Each successor would inherit the padding, until none fits into a message."""
-    folders = make_swarm(tmp_path, rules=RULES)
-    certify_offline(folders, folders, None)
-    fields = json.loads(Home(folders[0]).swarm.model_dump_json())
+    folders = make_rounds_swarm(tmp_path)
+    proposal = stored_rounds.build_swarm(read_cards(folders), Home(folders[0]).swarm)
+    approval = stored_rounds.approve([Home(folder).signer for folder in folders], proposal)
+    fields = json.loads(proposal.certified(approval).model_dump_json())
     (old,) = fields["earlier"]
     old[padded] = 9 * fields["members"] if padded == "members" else old[padded] + "  "
     with pytest.raises(InvalidInput, match="earlier"):
@@ -161,10 +160,9 @@ async def test_a_damaged_candidate_does_not_prevent_a_start(tmp_path):
         await change_members(nodes, folders)
 
 
-@pytest.mark.parametrize("before", [None, RULES], ids=["sections", "rounds"])
 @simulated
-async def test_a_node_approves_no_swarm_that_it_could_not_run(tmp_path, before, monkeypatch):
-    folders = make_swarm(tmp_path, 1, rules=before)
+async def test_a_node_approves_no_swarm_that_it_could_not_run(tmp_path, monkeypatch):
+    folders = make_swarm(tmp_path, 1)
     async with running(folders) as nodes:
         with pytest.raises(NotSupported, match="arithmetic 99"):
             await change_members(nodes, folders, SectionRules(arithmetic=99))
@@ -172,18 +170,6 @@ async def test_a_node_approves_no_swarm_that_it_could_not_run(tmp_path, before, 
         with pytest.raises(InvalidInput, match="too long for a message"):
             await change_members(nodes, folders, SectionRules())
         assert (await nodes[0].decide("pad", EAST)).label == "east"
-
-
-@simulated
-async def test_a_restart_on_rounds_allows_no_second_successor(tmp_path):
-    folders = make_swarm(tmp_path, 1, rules=RULES)
-    swarm = Home(folders[0]).swarm
-    first, second = (swarm.successor(swarm.members, rules=SectionRules(window=w)) for w in (1, 3))
-    async with running(folders) as (node,):
-        await node.amend(first)
-    async with running(folders) as (node,):
-        with pytest.raises(InvalidInput, match="approved other members"):
-            await node.amend(second)
 
 
 @simulated
@@ -220,7 +206,7 @@ async def test_a_certificate_above_the_size_of_an_answer_is_sent(tmp_path, monke
     async with running(folders[:3]) as nodes:
         await decide_all(nodes, "pad", EAST)
     async with running(folders[2:]) as (_, node):
-        assert (await asyncio.wait_for(node.final(node.decision("pad")), 9)).label == "east"
+        assert (await asyncio.wait_for(node.final("pad"), 9)).label == "east"
 
 
 @simulated

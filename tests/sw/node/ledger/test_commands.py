@@ -17,6 +17,7 @@ from tests.sw.node.swarms import make_folders
 from tests.test_released import run_nodes
 from tests.waiting import PATIENCE, run_patiently
 from tmesh import Client, InvalidInput, LinkError
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node import metrics, testnet
 from tmesh.node.members import Swarm
 from tmesh.payments import Cause, MayStillCommit, Output, Refused, Transfer
@@ -176,28 +177,33 @@ def test_only_the_option_adds_the_rule_to_a_swarm_file(shell):
     shell("genesis", *cards)
     assert "ledger" not in Path("swarm.json").read_text()
     notes = shell("genesis --replaces swarm.json --ledger --output next.json").err
-    assert "ledger on for good, and changes the arithmetic from 1 to 5" in notes
+    assert "ledger on for good" in notes
     rules = Swarm.load("next.json").sections
-    assert (rules.ledger, rules.arithmetic) == (True, 5)
-    assert "needs the protocol" in shell("genesis --ledger --protocol rounds", *cards, status=2).err
+    assert (rules.ledger, rules.arithmetic) == (2, 5)
+
+
+VERSION_1 = SectionRules(ledger=True)
 
 
 def test_a_testnet_keeps_the_version_of_its_ledger(tmp_path):
-    for version, other in (1, 2), (2, 1):
+    for version, other, rules in (1, 2, VERSION_1), (2, 1, None):
         place = tmp_path / str(version)
-        folders = testnet.folders(place, 2, 7400, ledger_version=version)
-        rules = Swarm.load(folders[0] / "swarm.json").sections
-        assert (rules.ledger_version, rules.arithmetic) == (version, 5)
+        folders = testnet.folders(place, 2, 7400, rules=rules, ledger=rules is None)
+        assert Swarm.load(folders[0] / "swarm.json").genesis.ledger_version == version
         assert testnet.folders(place, 2, 7400, ledger=True) == folders
         with pytest.raises(InvalidInput, match=f"has version {version}, not {other}; use a new"):
             testnet.folders(place, 2, 7400, ledger_version=other)
+    with pytest.raises(InvalidInput, match="a new ledger has version 2, not 1"):
+        testnet.folders(tmp_path / "new", 2, 7400, ledger_version=1)
+    assert not (tmp_path / "new").exists()
 
 
-def test_amend_tells_of_the_new_version(shell):
-    [folder] = testnet.folders("swarm", 1, find_free_ports(1), ledger=True)
-    shell("genesis --replaces swarm/0/swarm.json --ledger-version 2 --output next.json")
+def test_a_node_of_version_1_says_how_to_raise_it_and_amend_tells_of_the_new_version(shell):
+    [folder] = testnet.folders("swarm", 1, find_free_ports(1), rules=VERSION_1)
     with testnet.running([folder]):
+        shell("genesis --replaces swarm/0/swarm.json --ledger --output next.json")
         assert shell("node amend swarm/0 next.json").out == "the ledger now has version 2\n"
+    assert (folder / testnet.LOG).read_text().count("--ledger --output next.json") == 1
 
 
 #: Runs a command, and then prints the heavy modules that it has loaded.
@@ -212,7 +218,7 @@ print(sorted(sys.modules.keys() & heavy.split()))
 
 
 def test_issue_pay_and_balance_load_no_heavy_module(tmp_path):
-    (folder,) = testnet.folders(tmp_path, 1, find_free_ports(1), ledger_version=2)
+    (folder,) = testnet.folders(tmp_path, 1, find_free_ports(1), ledger=True)
     commands = [
         ("issue", "9 credit", 0),
         ("pay", f"2 credit --to 0 --issuer 0 --timeout 500 --receipt {tmp_path / 'paid'}", 0),

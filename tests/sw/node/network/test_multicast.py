@@ -19,7 +19,7 @@ from tmesh.node.network.multicast import PORT
 from tmesh.node.network.transport import Messenger
 from tmesh.simulation.network import GilbertElliott
 from tmesh.support.errors import InvalidInput, LinkError
-from tmesh_lab.legacy.experiments.ether import Ether, missing
+from tmesh_lab.experiments.ether import Ether, missing
 
 REASON = missing() or ("" if socket.has_ipv6 else "this machine lacks IPv6")
 needs_namespaces = pytest.mark.skipif(bool(REASON), reason=REASON)

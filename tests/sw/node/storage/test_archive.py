@@ -7,21 +7,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tmesh.consensus.finality import Act, Certificate, Vote
-from tmesh.consensus.wire import KeySet
+import tmesh
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import FileError, InvalidInput
-from tmesh_legacy.rounds.decision import Decision
-from tmesh_legacy.rounds.host import concerns
 
-KEYS, SIGNERS = KeySet.simulated(4, 0)
+VERDICTS = [tmesh.fuse([label]).verdict for label in ("no", "yes")]
 
 
 def certificate(number: int) -> Certificate:
-    decision = Decision.of_all(b"pad", 4, number=number)
-    vote = Vote(Act.COMMIT, 1, number % 2)
-    return Certificate.of(decision, vote, {a: decision.sign(SIGNERS[a], vote) for a in range(3)})
+    slot, verdict = Slot("pad", number), VERDICTS[number % 2]
+    return ValueCertificate(slot=slot, deciders=(0b1111, 1), verdict=verdict, signers=0b111)
 
 
 def test_certificates_are_there_again_in_order(tmp_path: Path) -> None:
@@ -29,7 +27,7 @@ def test_certificates_are_there_again_in_order(tmp_path: Path) -> None:
     with contextlib.closing(Archive(tmp_path / "one")) as archive:
         for one in some[:20]:
             archive.add(one)
-        assert archive.write() == [one.decision.id for one in some[:20]]
+        assert archive.write() == [one.slot.id for one in some[:20]]
         assert archive.write() == []
         for one in some[10:]:
             archive.add(one)
@@ -61,7 +59,6 @@ def test_a_node_gets_all_that_it_lacks(tmp_path: Path, missing: int) -> None:
         mail, sent = [(0, sides[1][1].open())], 0
         while mail:
             to, message = mail.pop(0)
-            assert concerns(message)
             sent += 1
             mail += [(1 - to, answer) for answer in sides[to][1].receive(message) if answer]
         assert set(sides[1][0]) == set(sides[0][0])
@@ -74,5 +71,5 @@ def test_bad_messages_break_no_node(tmp_path_factory: pytest.TempPathFactory, da
         side = CatchUp(archive, archive.add)
         for head in (b"", b"\x83\x01\x04", b"\x83\x01\x05", b"\x83\x01\x06"):
             with contextlib.suppress(InvalidInput):
-                assert all(concerns(answer) for answer in side.receive(head + data))
+                list(side.receive(head + data))
         assert not archive

@@ -10,20 +10,18 @@ import pytest
 
 from tests.sw.consensus.sections.bench import COMMITS, EAST
 from tests.sw.consensus.sections.harness import Swarm, compute_value
-from tmesh.consensus.finality import Act, Certificate, Vote
+from tests.sw.node import stored_rounds
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.fusion import Frames, encode_evidence
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import FileError, InvalidCertificate, UnknownVersion
-from tmesh_legacy.rounds.decision import Decision
 
 AGENTS = Swarm(scripted=range(4))
 GENESIS = AGENTS.genesis
 
 #: The members of a swarm file that an archive uses.
 SWARM = SimpleNamespace(
-    sections=GENESIS.sections,
     genesis=GENESIS,
     geneses=[GENESIS],
     verify=lambda proof: proof.verify(GENESIS.keys),
@@ -36,9 +34,8 @@ def certify(number, value=EAST):
 
 
 def certify_in_rounds(outcome, faults=1):
-    decision, vote = Decision(b"pad", 0b1111, faults, ("a", "b"), 9), Vote(Act.COMMIT, 1, outcome)
-    signed = {agent: decision.sign(AGENTS.signers[agent], vote) for agent in range(3)}
-    return Certificate.of(decision, vote, signed)
+    signers = [AGENTS.signers[agent] for agent in range(3)]
+    return stored_rounds.certify(signers, b"pad", "ab", outcome, number=9, faults=faults)
 
 
 FIRST, SECOND, THIRD = map(certify, range(3))
@@ -50,8 +47,8 @@ def path(tmp_path):
     return tmp_path / "archive"
 
 
-def opened(path, swarm=SWARM):
-    return contextlib.closing(Archive(path, swarm))
+def opened(path):
+    return contextlib.closing(Archive(path, SWARM))
 
 
 def write_rows(path, *rows):
@@ -161,15 +158,13 @@ def test_the_newest_certificate_of_a_common_frame_is_found_by_its_digest(path):
         assert archive.find_frames(EAST.digest) is None
 
 
-@pytest.mark.parametrize(("sections", "count"), [(GENESIS.sections, 2), (None, 1)])
-def test_only_a_swarm_of_sections_keeps_each_outcome_that_rounds_certified(path, sections, count):
-    swarm = SimpleNamespace(**vars(SWARM) | {"sections": sections})
-    with opened(path, swarm) as archive:
+def test_each_outcome_that_rounds_certified_is_kept(path):
+    with opened(path) as archive:
         for outcome in (0, 1):
             archive.add(certify_in_rounds(outcome))
-    with opened(path, swarm) as archive:
+    with opened(path) as archive:
         assert archive.is_final(Slot("pad", 9))
-        assert [found.outcome for found in archive.find(Slot("pad", 9))] == [0, 1][:count]
+        assert [found.outcome for found in archive.find(Slot("pad", 9))] == [0, 1]
 
 
 def test_a_certificate_of_rounds_with_other_deciders_decides_nothing(path):

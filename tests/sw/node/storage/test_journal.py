@@ -5,17 +5,13 @@ import os
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import cbor2
 import pytest
 
 from tests.sw.faults import Disk, Killed, disk, each_failure
-from tmesh.consensus.wire import KeySet
 from tmesh.node.storage import Journal
 from tmesh.node.storage import journal as journals
 from tmesh.node.storage.journal import LARGEST
-from tmesh_legacy.ledger import CorruptJournal, InvalidEvent, Kind, Ledger
-from tmesh_legacy.rounds.agent.proof import LARGEST as LARGEST_PROOF
-from tmesh_legacy.rounds.agent.records import Record, RecordKind
+from tmesh.support.errors import CorruptJournal
 
 #: Before the first record, and before the bytes of each.
 START, HEAD = 40, 12
@@ -114,14 +110,6 @@ def test_a_torn_record_is_searched_once_whatever_it_holds(
     with Journal(torn) as journal:
         assert journal.records == []
     assert hashed > 0
-
-
-def test_the_largest_proof_of_an_agent_fits_into_a_record(tmp_path: Path) -> None:
-    record = Record(RecordKind.PROOF, bytes(32), bytes(LARGEST_PROOF)).encoded
-    with Journal(tmp_path / "agent.journal") as journal:
-        journal.append(record)
-    with Journal(tmp_path / "agent.journal") as journal:
-        assert journal.records == [record]
 
 
 def test_one_process_at_a_time(path: Path) -> None:
@@ -251,81 +239,3 @@ def test_what_a_journal_returns_is_on_disk(tmp_path: Path, manner: str) -> None:
         made.platter.remain()
         with Journal(tmp_path / "log") as journal:
             assert journal.records == [b"vote"]
-
-
-def test_a_ledger_comes_back_from_its_journal(tmp_path: Path) -> None:
-    keys, signers = KeySet.simulated(1, 0)
-    with Journal(tmp_path / "j") as journal:
-        ledger = Ledger(keys, journal=journal)
-        first, second, third = (
-            ledger.next(signers[0], Kind.STATEMENT, bytes(32), payload=text)
-            for text in (b"x", b"y", b"z")
-        )
-    with Journal(tmp_path / "j") as journal:
-        back = Ledger(keys, journal=journal)
-        assert list(back) == [first, second, third]
-        back.verify()
-        assert back.prune({0: 2}, [first.id]) == 1
-        fourth = back.next(signers[0], Kind.STATEMENT, bytes(32))
-    with Journal(tmp_path / "j") as journal:
-        pruned = Ledger(keys, journal=journal)
-        assert list(pruned) == [first, third, fourth]
-        assert pruned.floors == {0: 2}
-        pruned.verify()
-
-
-def test_a_journal_that_holds_no_ledger_is_refused(tmp_path: Path) -> None:
-    """Every event is checked again when it is read, and none may lack its parents."""
-    keys, signers = KeySet.simulated(1, 0)
-    whole = Ledger(keys)
-    first, second = (whole.next(signers[0], Kind.STATEMENT, bytes(32)) for _ in range(2))
-    forged = first.encoded[:-4] + b"\x00" + first.encoded[-3:]
-    for records, reason in (
-        ([b"\xa0", cbor2.dumps([second.encoded])], "lacks its parents"),
-        ([b"\xa0", cbor2.dumps([forged])], "did not sign"),
-        ([b"\xa0", cbor2.dumps([b"text"])], "no CBOR|event"),
-        ([b"\xa0", b"text"], "no journal of a ledger"),
-        ([first.encoded], "no journal of a ledger"),
-        ([b"\xff"], "no journal of a ledger"),
-    ):
-        with Journal(tmp_path / "j") as journal:
-            journal.rewrite(records)
-        with (
-            Journal(tmp_path / "j") as journal,
-            pytest.raises((InvalidEvent, CorruptJournal), match=reason),
-        ):
-            Ledger(keys, journal=journal)
-
-
-def test_what_cannot_be_kept_is_not_in_the_ledger(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Nor pruned; and it works again when the disk does."""
-    keys, signers = KeySet.simulated(2, 0)
-    with Journal(tmp_path / "j") as journal:
-        ledger, other = Ledger(keys, journal=journal), Ledger(keys)
-        events = [other.next(signers[1], Kind.STATEMENT, bytes(32)) for _ in range(4)]
-        ledger.merge(events[2:0:-1])  # wait
-        write, calls = os.pwrite, 0
-
-        def full(file: int, data: bytes, offset: int) -> int:
-            nonlocal calls
-            calls += 1
-            if calls > 0:
-                raise OSError(errno.ENOSPC, "No space left on device")
-            return write(file, data, offset)
-
-        monkeypatch.setattr(os, "pwrite", full)
-        for _ in range(2):
-            with pytest.raises(OSError, match="No space"):
-                ledger.append(events[0])
-            assert ledger.missing() == {events[0].id}
-        with pytest.raises(OSError, match="No space"):
-            ledger.next(signers[0], Kind.STATEMENT, bytes(32))
-        assert not len(ledger)
-        assert not ledger.floors
-        monkeypatch.setattr(os, "pwrite", write)
-        ledger.merge(other)
-        ledger.verify()
-    with Journal(tmp_path / "j") as journal:
-        assert list(Ledger(keys, journal=journal)) == events

@@ -9,9 +9,6 @@ import pytest
 from tests.sw.node.swarms import EAST, WEST, decide_all, make_swarm, running, simulated
 from tmesh.node.home import BELIEFS, Home
 from tmesh.node.storage import beliefs
-from tmesh_legacy.rounds.rules import RULES
-
-PROTOCOLS = pytest.mark.parametrize("rules", [None, RULES], ids=["sections", "rounds"])
 
 
 def flip_bit(data, place):
@@ -27,11 +24,10 @@ DAMAGES = {
 }
 
 
-@PROTOCOLS
 @pytest.mark.parametrize("damage", DAMAGES)
 @simulated
-async def test_a_flipped_bit_changes_no_result(tmp_path, rules, damage):
-    folders = make_swarm(tmp_path, rules=rules)
+async def test_a_flipped_bit_changes_no_result(tmp_path, damage):
+    folders = make_swarm(tmp_path)
     async with running(folders) as nodes:
         await decide_all(nodes, "pad", EAST)
     with contextlib.closing(sqlite3.connect(Home(folders[0]).archive)) as file, file:
@@ -47,10 +43,9 @@ async def test_a_flipped_bit_changes_no_result(tmp_path, rules, damage):
         Home(folders[0]).swarm.verify(await node.decide("pad", WEST))
 
 
-@PROTOCOLS
 @simulated
-async def test_a_locked_archive_is_written_later(tmp_path, rules):
-    (folder,) = make_swarm(tmp_path, 1, rules=rules)
+async def test_a_locked_archive_is_written_later(tmp_path):
+    (folder,) = make_swarm(tmp_path, 1)
     async with running([folder]) as (node,):
         with contextlib.closing(sqlite3.connect(Home(folder).archive)) as other:
             other.execute("BEGIN EXCLUSIVE")

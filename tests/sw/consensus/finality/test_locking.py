@@ -1,11 +1,19 @@
-"""The voting rules of *sections*."""
+"""The locking rule, and the early end of a divided epoch 1."""
 
 import pytest
 
-from tmesh.consensus.finality.proposal_rules import ProposalRules
-from tmesh.consensus.finality.rules import Act, Collapsed, Expired, Heard, Message, Sign, Vote
+from tmesh.consensus.finality.rules import (
+    Act,
+    Collapsed,
+    Expired,
+    Heard,
+    Message,
+    Rules,
+    Sign,
+    Vote,
+)
 
-from .proposal_checker import BUGS, ProposalChecker, find_conflict
+from .model_checker import BUGS, Checker, check_bug
 
 EAST, WEST, NORTH = range(3)
 
@@ -16,7 +24,7 @@ def hear_attestations(epoch: int, outcome: int, signers: int) -> Heard:
 
 def list_last_votes(*messages: Message) -> list[Vote]:
     """Return the votes with which agent 0 of four answers the last message."""
-    rules = ProposalRules(0, 0b1111, 1)
+    rules = Rules(0, 0b1111, 1)
     state, replies = rules.begin()
     for message in messages:
         state, replies = rules.step(state, message)
@@ -40,14 +48,14 @@ def test_a_commit_binds_until_a_later_lock() -> None:
 
 
 def test_no_schedule_of_two_epochs_has_two_final_values() -> None:
-    verdict = ProposalChecker(ProposalRules, 3, 2, 2).check()
+    verdict = Checker(Rules, 3, 2, 2).check()
     assert verdict.conflict is None
     assert verdict.states > 500
 
 
 @pytest.mark.parametrize("bug", [bug for bug, epochs in BUGS.items() if epochs == 2])
-def test_the_checker_catches_a_planted_bug(bug: type[ProposalRules]) -> None:
-    assert find_conflict(bug)
+def test_the_checker_catches_a_planted_bug(bug: type[Rules]) -> None:
+    assert check_bug(bug).conflict
 
 
 @pytest.mark.parametrize(("epoch", "outcome"), [(1, WEST), (2, WEST), (3, NORTH)])

@@ -1,4 +1,4 @@
-"""The seam between a node and its protocol: *sections* runs without *rounds* and the simulator."""
+"""A node runs without the simulator, and keeps its files as they were written."""
 
 import json
 import logging
@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 import tmesh
-from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.support.errors import InvalidInput
 
+from .stored_rounds import RULES
 from .swarms import make_swarm, running, simulated
 
 RELEASED = Path(__file__).parents[2] / "released"
@@ -47,7 +47,7 @@ with socket.socket(type=socket.SOCK_DGRAM) as probe:
     port = probe.getsockname()[1]
 run(f"node init a --address 127.0.0.1:{port}")
 run("genesis a/member.json --output a/swarm.json")
-run("genesis --replaces a/swarm.json --arithmetic 2 --output next.json")
+run("genesis --replaces a/swarm.json --output next.json")
 asyncio.run(serve(
     "node believe a pad west",
     "node decide a pad east=0.7 west=0.3 --certificate pad.cert",
@@ -64,15 +64,13 @@ print(*sys.modules)
 
 
 @pytest.mark.slow
-def test_a_node_of_sections_and_its_commands_load_neither_rounds_nor_the_simulator(tmp_path):
+def test_a_node_and_its_commands_load_neither_the_simulator_nor_the_lab(tmp_path):
     day = subprocess.run([sys.executable, "-c", DAY], cwd=tmp_path, capture_output=True, text=True)
     assert day.returncode == 0, day.stderr
     *output, modules = day.stdout.splitlines()
     assert output[-2:] == ["pad: east", "1 of 1 members signed it"]
     unwanted = ("tmesh_legacy.", "tmesh.simulation", "tmesh_lab")
     loaded = {name for name in modules.split() if name.startswith(unwanted)}
-    # The default arithmetic finds frames by the older search, which a node runs once at its start.
-    loaded -= {name for name in loaded if name.startswith("tmesh_legacy.frames")}
     assert loaded == set()
 
 
@@ -96,21 +94,22 @@ def test_a_released_swarm_file_is_written_back_unchanged(file):
     assert list(json.loads(written)["rules"]) == list(json.loads(text)["rules"])
 
 
-def test_a_swarm_of_sections_repeats_its_beat_and_bits_for_released_programs():
-    swarm = Swarm.of(CARDS, rules=SectionRules(beat=0.3, f=12))
-    for rules in (swarm.protocol, swarm.rules, swarm.genesis.rules):
-        assert (rules.beat, rules.f) == (0.3, 12)
-    changed = swarm.model_copy(update={"rules": swarm.rules.model_copy(update={"k": 5})})
-    assert (changed.rules.k, changed.genesis) == (5, swarm.genesis)
-
-
 @pytest.mark.parametrize(
-    "change", [{"padding": "x"}, {"k": 64.0}, {"early": 1}, {"beat": -1}, {"f": "16"}]
+    "change",
+    [
+        {"padding": "x"},
+        {"k": 64.0},
+        {"early": 1},
+        {"beat": -1},
+        {"f": "16"},
+        {"level": "x"},
+        {"k": 2**40},
+    ],
 )
 def test_the_unused_rules_in_a_swarm_file_of_sections_are_still_checked(change):
     """No signature covers them, so a peer could otherwise pad the file."""
     fields = json.loads(Swarm.of(CARDS).model_dump_json())
-    fields["rules"] |= change
+    fields["rules"] = RULES | change
     with pytest.raises(InvalidInput, match=f"^rules: {next(iter(change))}: "):
         Swarm.parse(json.dumps(fields))
 
