@@ -72,7 +72,7 @@ if __name__ == "__main__":
     port = parser.parse_args().port
     with tempfile.TemporaryDirectory() as place:
         # On real machines, `tmesh node init` and `tmesh genesis` make these folders.
-        homes = folders(Path(place), 4, port, arithmetic=5)
+        homes = folders(Path(place), 4, port)
         choose_tensor_engine(homes[0])
         certificates = asyncio.run(decide_plans(homes[:3]))
         verify_offline(certificates, Swarm.load(homes[0] / "swarm.json"))

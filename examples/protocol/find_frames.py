@@ -19,7 +19,7 @@ rotations[is_false] = Rotation.random(int(is_false.sum()), rng=rng)
 
 device = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
 with tmesh.open_core(device) as core:
-    found = tmesh.find_frames(pairs, rotations, device=core, arithmetic=5)
+    found = tmesh.find_frames(pairs, rotations, device=core)
 
 offsets = (truth.inv() * found.frames)[found.granted]  # the common frame is arbitrary
 errors = np.degrees((offsets * offsets.mean().inv()).magnitude())

@@ -7,7 +7,6 @@ scenario = tmesh.Scenario(
     device="model",
     topology={"kind": "ring", "hops": 4},
     question={"kind": "frames"},
-    rules={"arithmetic": 5},
     teams={"cell_size": 10, "spread": False},
     byzantine={"deceive-one": 3},
 )

@@ -94,7 +94,7 @@ if __name__ == "__main__":
     port = parser.parse_args().port
     with tempfile.TemporaryDirectory() as place:
         # On real machines, `tmesh node init` and `tmesh genesis` make these folders.
-        homes = folders(Path(place), 4, port, ledger_version=2)
+        homes = folders(Path(place), 4, port, ledger=True)
         settings = homes[0] / "node.toml"
         engine = 'device = "verilator"\nconfig = "ulx3s-25f-tensor"'
         settings.write_text(

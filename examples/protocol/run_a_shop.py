@@ -133,7 +133,7 @@ if __name__ == "__main__":
     parser.add_argument("--kills", type=int, default=3)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as place, contextlib.ExitStack() as stack:
-        homes = folders(Path(place), 4, options.port, ledger_version=2)
+        homes = folders(Path(place), 4, options.port, ledger=True)
         nodes = stack.enter_context(running(homes))
         ledgers = [tmesh.Client(home).ledger for home in homes]
         ledgers[BANK].issue(9 * options.invoices, "credit", to=CUSTOMER)

@@ -31,5 +31,5 @@ beliefs = [{"east": 0.9, "west": 0.1}, {"east": 0.7, "west": 0.3}, "east", "west
 points = [tmesh.Point(xy) for xy in ([12.0, 4.5], [12.2, 4.4], [11.9, 4.6], [500, 500])]
 rays = [tmesh.Direction(ray) for ray in ([1, 0, 0], [1, 0.02, 0], [1, 0, -0.03], [0, 1, 0])]
 choice, point = tmesh.fuse(beliefs).value, tmesh.fuse(points).value
-direction = tmesh.fuse(rays, arithmetic=5).value
+direction = tmesh.fuse(rays).value
 print(f"choice: {choice}, point: {point}, direction: {direction.round(2)}")

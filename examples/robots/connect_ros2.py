@@ -58,7 +58,7 @@ def find_pad(domain: int) -> msg.TransformStamped:
 
 def run_swarm(port: int, domain: int) -> msg.TransformStamped:
     with contextlib.ExitStack() as stack:
-        homes = folders(stack.enter_context(tempfile.TemporaryDirectory()), 4, port, arithmetic=4)
+        homes = folders(stack.enter_context(tempfile.TemporaryDirectory()), 4, port)
         stack.enter_context(running(homes))
         for agent, pad in [(1, PAD), (2, PAD), (3, FALSE_PAD)]:
             stream = tmesh.Client(homes[agent]).stream("where", hertz=10, max_age=60)

@@ -55,4 +55,4 @@ if __name__ == "__main__":
     port = parser.parse_args().port
     with tempfile.TemporaryDirectory() as place:
         # On real machines, `tmesh node init` and `tmesh genesis` make these folders.
-        asyncio.run(run_swarm(folders(Path(place), 4, port, arithmetic=4)))
+        asyncio.run(run_swarm(folders(Path(place), 4, port)))

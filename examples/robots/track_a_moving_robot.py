@@ -54,4 +54,4 @@ if __name__ == "__main__":
     parser.add_argument("--port", type=int, default=7480, help="the first of four UDP ports")
     port = parser.parse_args().port
     with tempfile.TemporaryDirectory() as place:
-        asyncio.run(run_swarm(folders(Path(place), len(PLACES), port, arithmetic=4)))
+        asyncio.run(run_swarm(folders(Path(place), len(PLACES), port)))

@@ -29,8 +29,7 @@ from tmesh.consensus.finality import Certificate
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
-#: Each Python file once, without the links at the released paths.
-SOURCES = [path for path in EXAMPLES.rglob("*.py") if path == path.resolve()]
+SOURCES = sorted(EXAMPLES.rglob("*.py"))
 #: This page shows the output of the examples on real data.
 PAGE = ROOT / "docs/poses/examples.md"
 NOTEBOOK = json.loads((EXAMPLES / "robots/plot_poses.ipynb").read_text(encoding="utf-8"))
@@ -302,13 +301,6 @@ def test_the_exported_module_finds_the_eigenvalues_of_a_noisy_bell_state(run_exa
 
 
 @pytest.mark.slow
-def test_rounds_follows_the_majority_and_convicts_both_turncoats():
-    printed = run_plugin_example("older/choose_by_rounds.py")
-    assert read_numbers(printed, "chose outcome") == [0]
-    assert re.findall(r"[1-8] of 8 honest agents .* agent (\d)", printed) == ["3", "8"]
-
-
-@pytest.mark.slow
 def test_the_notebook_places_the_drones_where_least_squares_fails(monkeypatch):
     monkeypatch.setenv("MPLBACKEND", "agg")
     names = {}
@@ -333,7 +325,7 @@ def list_imports(source):
             yield node.module
 
 
-def test_examples_import_by_todays_paths_and_only_the_older_ones_import_legacy():
+def test_examples_import_existing_modules_and_nothing_of_legacy():
     sources = {path: path.read_text(encoding="utf-8") for path in SOURCES}
     sources[EXAMPLES / "robots/plot_poses.ipynb"] = "\n".join(
         "".join(cell["source"]) for cell in CELLS
@@ -343,7 +335,7 @@ def test_examples_import_by_todays_paths_and_only_the_older_ones_import_legacy()
             top = TOPS[module.partition(".")[0]]
             path = ROOT.joinpath(top, *module.split("."))
             assert (path / "__init__.py").exists() or path.with_suffix(".py").exists(), module
-            assert "legacy" not in module or file.parent.name == "older", (file, module)
+            assert "legacy" not in module, (file, module)
 
 
 def test_the_examples_of_the_core_and_the_protocol_open_no_older_device():
@@ -363,10 +355,10 @@ def test_a_scenario_file_gives_each_honest_drone_its_true_frame(name):
 
 def test_each_program_has_a_test_and_one_row_in_the_readme():
     files = Path(__file__).parent.glob("test_*.py")
-    tests = "".join(path.read_text("utf-8") for path in files if "released" not in path.name)
+    tests = "".join(path.read_text("utf-8") for path in files)
     readme = (EXAMPLES / "README.md").read_text(encoding="utf-8")
     programs = [path.relative_to(EXAMPLES) for path in SOURCES if path.parent.name != "flight"]
-    assert {program.parent.name for program in programs} == {"core", "protocol", "robots", "older"}
+    assert {program.parent.name for program in programs} == {"core", "protocol", "robots"}
     for program in programs:
         assert f'"{program}"' in tests
         assert readme.count(f"]({program})") == 1
