@@ -17,9 +17,12 @@ from tmesh.simulation.studies.study import Study
 BASE = "agents = 5\ndevice = 'model'\nchannel = 'wifi'\nseconds = 5.0\n"
 COMPLETE = BASE + "topology.kind = 'complete'\n"
 RING = "0,1\n1,2\n2,3\n3,4\n4,0\n"
-PLUGIN = (
-    "from tmesh_legacy.rounds.adversaries import kind\n\n\nclass Shy(kind('mute')):\n    pass\n"
-)
+PLUGIN = """
+from tmesh.simulation.adversaries.colluders import MuteColluder
+
+class Shy(MuteColluder):
+    pass
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -31,10 +34,10 @@ def threads_in_a_new_folder(tmp_path, monkeypatch):
     )
 
 
-def write_study(vary, scenario=COMPLETE, head="", path="study.toml"):
+def write_study(vary, scenario=COMPLETE, path="study.toml"):
     Path(path).parent.mkdir(exist_ok=True)
     Path(path).with_name("base.toml").write_text(scenario)
-    Path(path).write_text(f"scenario = 'base.toml'\nseeds = 1\n{head}\n[vary]\n{vary}\n")
+    Path(path).write_text(f"scenario = 'base.toml'\nseeds = 1\n[vary]\n{vary}\n")
     return path
 
 
@@ -98,29 +101,21 @@ def test_a_varied_key_and_a_result_of_one_name_have_two_columns():
 
 
 @pytest.mark.parametrize(
-    ("head", "scenario", "vary", "warning"),
+    ("scenario", "vary", "warning"),
     [
-        ("model = 'rounds'", "", "'channel.loss' = [0.0, 0.95]", "channel.loss: has no channel"),
-        ("", "evidence = 'beliefs.csv'", "majority = [0.1, 0.9]", "majority: `evidence` replaces"),
-        ("", "evidence = 'beliefs.csv'\nnoise = 1", "kills = [0]", "noise: `evidence` replaces"),
-        ("", "", "device = ['netlist']", "device: the device model"),
-        ("", "", "topology.radius = [0.5]", "topology.radius: has no radius"),
+        ("evidence = 'beliefs.csv'", "majority = [0.1, 0.9]", "majority: `evidence` replaces"),
+        ("evidence = 'beliefs.csv'\nnoise = 1", "kills = [0]", "noise: `evidence` replaces"),
+        ("", "device = ['netlist']", "device: the device model"),
+        ("", "topology.radius = [0.5]", "topology.radius: has no radius"),
     ],
 )
-def test_a_key_without_effect_gets_one_warning(head, scenario, vary, warning, capsys):
+def test_a_key_without_effect_gets_one_warning(scenario, vary, warning, capsys):
     Path("beliefs.csv").write_text("0.9,0.1\n" * 5)
-    assert main(["campaign", write_study(vary, COMPLETE + scenario, head)]) == 0
+    assert main(["campaign", write_study(vary, COMPLETE + scenario)]) == 0
     [line] = [line for line in capsys.readouterr().err.splitlines() if "warning" in line]
     key, reason = warning.split(": ")
     assert line.startswith(f"tmesh: warning: {key} has no effect: ")
     assert reason in line
-
-
-def test_the_round_model_says_that_it_ignores_the_times_of_a_trace():
-    links = "".join(f"{time},{link}\n" for time in (0, 1) for link in RING.split())
-    Path("trace.csv").write_text(f"time,source,target\n{links}")
-    study = Study.load(Path(write_study("edges = ['trace.csv']", BASE, "model = 'rounds'")))
-    assert "trace.csv: in the round model, all links always hold" in study.list_file_notes()
 
 
 def test_a_bad_table_of_the_last_combination_is_refused_before_the_first_run(capsys):
@@ -181,14 +176,8 @@ def test_varied_files_lie_beside_the_campaign_and_its_runs_survive_a_move():
         assert json.loads(Path("costs.json").read_text())["runs"] == 0
 
 
-def test_a_varied_table_in_the_working_folder_is_still_found():
-    Path("ring.csv").write_text(RING)
-    [scenario] = list_scenarios(write_study("edges = ['ring.csv']", path="paths/study.toml"))
-    assert scenario.edges == "ring.csv"
-
-
 def test_parquet_takes_values_of_mixed_types():
-    write_study("byzantine.mute = [1, [2]]", head="model = 'rounds'")
+    write_study("byzantine.mute = [1, [2]]")
     assert main(["campaign", "study.toml", "--output", "runs.parquet"]) == 0
     assert load_runs("runs.parquet")["byzantine.mute"].tolist() == ["1", "[2]"]
 
@@ -212,7 +201,7 @@ MISTAKES = {
     "falling steps": ("noise = { first = 1, last = 0, step = 1 }", "last: 0 is below first"),
     "incomplete steps": ("noise = { first = 1, last = 2 }", "step: Field required"),
     "no list": ("noise = 0.5", "noise: it needs a list of values, not 0.5"),
-    "twice": ("rules.k = [4]\n'rules.k' = [5]", "rules.k"),
+    "twice": ("rules.beat = [4]\n'rules.beat' = [5]", "rules.beat"),
     "a deep key": ("question" + ".then" * 200 + ".noise = [1]", "limit"),
     "a key in a number": ("agents.size = [1]", "agents"),
     "the last combination": ("kills = [0, 2000000000]", "kills 2000000000: kills: 2,000,000,000"),

@@ -1,4 +1,4 @@
-"""`tmesh fuse` reads g2o graphs as g2o does, and says where old arithmetic may mislead."""
+"""`tmesh fuse` reads g2o graphs as g2o does, and finds their true frames."""
 
 import json
 import math
@@ -135,37 +135,22 @@ def test_a_graph_is_refused_for_its_true_cause(records, kind, message: str, monk
 
 
 @pytest.mark.parametrize("false_ends", [(7, 98), (22, 73)])
-def test_a_false_loop_closure_is_pruned_by_the_version_that_the_note_names(false_ends) -> None:
+def test_a_false_loop_closure_is_pruned(false_ends) -> None:
     headings = [math.tau * i / 40 for i in range(120)]
     ends = [(i, i + 1) for i in range(119)] + [(i, i + 40) for i in range(0, 80, 5)]
     edges = [make_edge(i, j, headings[j] - headings[i]) for i, j in ends]
     i, j = false_ends
     edges.append(make_edge(i, j, headings[j] - headings[i] + math.pi / 2))
-    for version in "123":
-        result, notes = fuse(edges, "--arithmetic", version)
-        assert result["contested"]
-        assert "can keep a false link and prune true ones; --arithmetic 5" in notes
-    for version in "45":
-        result, notes = fuse(edges, "--arithmetic", version)
-        assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
-        assert measure_error(result, headings) < 0.1
-
-
-def test_a_narrow_format_is_advised_a_version_that_it_has() -> None:
-    edges = [make_edge(i, i + 1, 0.01) for i in [*range(110), 200]]
-    result, notes = fuse(edges, "--config", "narrow")
-    assert sum(frame is not None for frame in result["value"].values()) == 111
-    assert "--arithmetic 4 drifts far less" in notes
+    result, notes = fuse(edges)
+    assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
+    assert measure_error(result, headings) < 0.1
 
 
 @pytest.mark.slow
-def test_a_long_chain_drifts_less_in_the_version_that_the_note_names() -> None:
+def test_a_long_chain_does_not_drift() -> None:
     rng = random.Random(0)
     turns = [rng.gauss(0, 0.02) for _ in range(599)]
     edges = [make_edge(i, i + 1, turn) for i, turn in enumerate(turns)]
-    headings, (older, notes) = [0, *np.cumsum(turns)], fuse(edges)
-    assert "can drift by degrees along hundreds of links; --arithmetic 5" in notes
-    for version in "35":
-        result, notes = fuse(edges, "--arithmetic", version)
-        assert notes == ""
-        assert measure_error(result, headings) < 0.1 < measure_error(older, headings)
+    result, notes = fuse(edges)
+    assert notes == ""
+    assert measure_error(result, [0, *np.cumsum(turns)]) < 0.1

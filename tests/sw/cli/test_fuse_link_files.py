@@ -106,31 +106,28 @@ def test_another_database_is_no_damaged_bag(table, fix, capsys):
 def test_a_run_tells_its_stages_and_why_an_agent_has_no_frame(monkeypatch, capsys):
     monkeypatch.setattr(watch, "SILENCE", 0)
     lines = ["i,j,yaw_deg", *(f"{n},{n + 1},10" for n in range(80)), "a,b,0"]
-    result, _ = fuse("links.csv", lines, "--one-sided", "--arithmetic", "4")
+    result, _ = fuse("links.csv", lines, "--one-sided")
     assert result["withheld"] == {"a": "disconnected", "b": "disconnected"}
     summary, progress = capsys.readouterr()
     assert "no frame: disconnected" in summary
     assert progress.index("gluing") < progress.index("refinement") < progress.index("collapse")
 
 
-def test_the_bare_command_corrects_wrong_frames():
+def test_the_bare_command_finds_the_true_frames_of_a_grid():
     trial = MeshTrial(MESHES["grid of 64, 5 % random"](4003))
     rows = [",".join(map(str, [*ends, *turn.as_quat()])) for ends, turn in trial.links.items()]
-    result, notes = fuse("links.csv", ["i,j,qx,qy,qz,qw", *rows], "--one-sided")
+    result, _ = fuse("links.csv", ["i,j,qx,qy,qz,qw", *rows], "--one-sided")
     frames = {
         int(i): Rotation.from_quat(q, scalar_first=True) for i, q in result["value"].items() if q
     }
     assert trial.measure_errors(frames).max() < 8
-    assert "those of arithmetic 4" in notes
 
 
 @pytest.mark.long_cases(device=["verilator"])
 @pytest.mark.parametrize("device", ["model", "verilator"])
 def test_the_intel_graph_gets_the_frames_of_least_squares(device):
     graph = RotationGraph.read(find_data("rotation-graphs/intel.npz"))
-    result, _ = fuse(
-        find_data("g2o-graphs/intel.g2o.gz"), [], "--arithmetic", "4", "--device", device
-    )
+    result, _ = fuse(find_data("g2o-graphs/intel.g2o.gz"), [], "--device", device)
     assert result["backed"]
     assert measure_distances(read_frames(result), graph.reference).max() < 0.1
 

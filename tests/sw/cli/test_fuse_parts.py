@@ -114,7 +114,7 @@ def test_the_record_of_a_dense_mesh_agrees_with_a_swarms(option):
     assert result["pruned"] == [["2", "5"]]
     assert result["unmatched"] == [["0", "4"], ["3", "7"]]
     assert result["withheld"] == {"0": "unmatched", "30": "unlinked"}
-    swarm = fuse(lines, "--arithmetic=4")
+    swarm = fuse(lines)
     assert "parts" not in swarm
     assert result["entropy"] == pytest.approx(swarm["entropy"], rel=0.2)
     for key in swarm.keys() - {"value", "digest", "entropy"}:
@@ -165,7 +165,7 @@ def test_trusted_odometry_defeats_a_majority_of_closures():
     false = [pair for pair in itertools.product(range(4), range(4, 8)) if pair != (3, 4)]
     true = [pair for pair in itertools.combinations(range(8), 2) if pair not in false]
     lines = [HEADER, *state_both_ends(true), *state_both_ends(false, 60)]
-    assert fuse(lines, "--arithmetic=4")["pruned"] == [["3", "4"]]
+    assert fuse(lines)["pruned"] == [["3", "4"]]
     result = fuse(lines, "--trust-odometry")
     assert result["pruned"] == [[str(i), str(j)] for i, j in false]
     assert measure_error(result["value"], range(8)) < 0.1
@@ -202,9 +202,8 @@ def test_a_file_without_odometry_is_refused(lines, capsys):
 
 
 @pytest.mark.parametrize("option", OPTIONS)
-def test_other_kinds_and_arithmetics_are_refused(option, capsys):
+def test_other_kinds_are_refused(option, capsys):
     graph = [state_edge(0, 1, 0)]
-    assert "arithmetic 4 or 5, not 3" in read_refusal(capsys, graph, option, "--arithmetic=3")
     assert "not the kind map" in read_refusal(capsys, graph, option, "--kind=map")
     assert "not the kind choice" in read_refusal(capsys, ["agent,label", "a,east"], option)
 
@@ -239,7 +238,7 @@ def corrupt_intel(run_length: int) -> tuple[list[str], np.ndarray]:
 @pytest.mark.parametrize("run_length", [1, 5])
 def test_intel_gets_right_frames_despite_false_closures(run_length, device):
     lines, yaws = corrupt_intel(run_length)
-    result = fuse(lines, "--arithmetic", "4", "--trust-odometry", "--device", device)
+    result = fuse(lines, "--trust-odometry", "--device", device)
     if device != "model":
         assert result["digest"] == fuse(lines, "--trust-odometry")["digest"]
     assert result["backed"]

@@ -68,12 +68,11 @@ def measure_error(result: dict) -> float:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["in.csv", "in.json", "in.g2o"])
-def test_a_dense_view_graph_passes_in_arithmetic_4_by_default(name: str) -> None:
+def test_a_dense_view_graph_passes(name: str) -> None:
     result, document = fuse(write(name, join_all(72), false_share=0.2))
     assert result["backed"]
     assert measure_error(result) < 0.5
     assert document["advice"] == []
-    assert result == fuse(name, "--arithmetic", "4")[0]
 
 
 def test_a_bag_may_have_over_32_transforms_from_one_frame() -> None:
@@ -84,17 +83,10 @@ def test_a_bag_may_have_over_32_transforms_from_one_frame() -> None:
     assert measure_error(fuse(str(bag), "--kind", "frames")[0]) < 1.5
 
 
-@pytest.mark.parametrize("version", "134")
-def test_the_direction_of_the_edges_does_not_decide_whether_a_graph_passes(version: str) -> None:
+def test_the_direction_of_the_edges_does_not_decide_whether_a_graph_passes() -> None:
     pairs = [(i, j) for i, j in join_all(40) if i == 0 or j - i < 3]
     for edges in (pairs, [(j, i) for i, j in pairs]):
-        assert measure_error(fuse(write("in.g2o", edges), "--arithmetic", version)[0]) < 1
-
-
-def test_an_older_arithmetic_refuses_a_dense_graph_and_names_the_way_out(capsys) -> None:
-    assert main(["fuse", write("in.g2o", join_all(72)), "--arithmetic", "3"]) == 2
-    [line] = capsys.readouterr().err.splitlines()
-    assert "not 2,556 for 72; use arithmetic 4" in line
+        assert measure_error(fuse(write("in.g2o", edges))[0]) < 1
 
 
 @pytest.mark.parametrize("name", ["in.csv", "in.g2o"])
@@ -115,28 +107,26 @@ def test_frames_that_no_cycle_confirms_are_not_backed(capsys) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "pairs", "version", "flaws", "words"),
+    ("name", "pairs", "flaws", "words"),
     [
-        ("in.g2o", join_all(12), "1", {"is_inverse": True}, "COLMAP"),
-        ("in.csv", join_all(12), "3", {"shift": -1}, "order x,y,z,w"),
-        ("in.g2o", join_all(12), "4", {"shift": 1}, "order w,x,y,z"),
-        ("in.csv", GRID, "4", {"is_inverse": True}, "COLMAP"),
-        ("in.csv", [*itertools.permutations(range(6), 2)], "1", {"shift": 1}, "order w,x,y,z"),
+        ("in.g2o", join_all(12), {"is_inverse": True}, "COLMAP"),
+        ("in.csv", join_all(12), {"shift": -1}, "order x,y,z,w"),
+        ("in.g2o", join_all(12), {"shift": 1}, "order w,x,y,z"),
+        ("in.csv", GRID, {"is_inverse": True}, "COLMAP"),
+        ("in.csv", [*itertools.permutations(range(6), 2)], {"shift": 1}, "order w,x,y,z"),
         (
             "in.json",
             join_all(36),
-            "4",
             {"is_inverse": True, "shift": 1, "false_share": 0.3},
             "w,x,y,z and .* COLMAP",
         ),
     ],
 )
-def test_the_advice_names_the_convention_and_leads_to_the_truth(name, pairs, version, flaws, words):
-    _, document = fuse(write(name, pairs, **flaws), "--arithmetic", version)
+def test_the_advice_names_the_convention_and_leads_to_the_truth(name, pairs, flaws, words):
+    _, document = fuse(write(name, pairs, **flaws))
     [advice] = document["advice"]
     assert re.search(words, advice)
-    assert "--arithmetic" not in str(document["notes"])
-    result, document = fuse(name, "--arithmetic", version, *shlex.split(advice)[1:3])
+    result, document = fuse(name, *shlex.split(advice)[1:3])
     assert measure_error(result) < 1.5
     assert f"get {len(result['links'])} kept links" in advice
     assert document["advice"] == []

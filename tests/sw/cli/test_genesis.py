@@ -6,7 +6,9 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from tests.sw.node import stored_rounds
 from tmesh.cli import app
+from tmesh.consensus.genesis import SectionRules
 from tmesh.node.members import Member, Swarm
 from tmesh.support.errors import InvalidInput
 
@@ -44,36 +46,44 @@ def list_crane_hosts(swarm):
     return {list_hosts(swarm)[agent] for agent in swarm["sections"]["teams"][0]["agents"]}
 
 
-@pytest.mark.parametrize(
-    ("protocol", "table", "rule"), [("sections", "sections", "witnesses"), ("rounds", "rules", "k")]
-)
-def test_rules_change_only_the_named_keys(protocol, table, rule):
-    defaults = run_genesis(f"{FOUR} --protocol {protocol}")[table]
-    assert run_genesis(f"{FOUR} --protocol {protocol}", f"{rule} = 3")[table] == defaults | {
-        rule: 3
-    }
+def store_swarm(**rules):
+    """Write a swarm file whose rules no new swarm gets, and return its fields."""
+    cards = [Member.load(Path(name)) for name in FOUR.split()]
+    Swarm.of(cards, rules=SectionRules(**rules)).save("swarm.json")
+    return json.loads(Path("swarm.json").read_text())
+
+
+def test_rules_change_only_the_named_keys():
+    defaults = run_genesis(FOUR)["sections"]
+    assert run_genesis(FOUR, "witnesses = 3")["sections"] == defaults | {"witnesses": 3} != defaults
     proposal = run_genesis(REPLACE, "beat = 0.7")
-    assert proposal[table] == defaults | {rule: 3, "beat": 0.7}
-    assert ("sections" in proposal) == (protocol == "sections")
+    assert proposal["sections"] == defaults | {"witnesses": 3, "beat": 0.7}
 
 
-@pytest.mark.parametrize(("protocol", "table"), [("sections", "sections"), ("rounds", "rules")])
-def test_a_new_swarm_with_another_beat_keeps_all_other_rules(protocol, table):
-    defaults = run_genesis(f"{FOUR} --protocol {protocol}")[table]
-    changed = run_genesis(f"{FOUR} --protocol {protocol}", "beat = 0.2")[table]
-    assert changed == defaults | {"beat": 0.2} != defaults
+@pytest.mark.parametrize("arithmetic", [None, 1, 4, 5])
+@pytest.mark.parametrize("place", ["option", "rules"])
+def test_each_new_file_states_the_present_method(arithmetic, place, caplog):
+    option = f"--arithmetic {arithmetic}" if arithmetic and place == "option" else ""
+    rules = f"arithmetic = {arithmetic}\nf = 12" if arithmetic and place == "rules" else ""
+    store_swarm(arithmetic=2, f=12)
+    for members in REPLACE, FOUR:
+        caplog.clear()
+        stated = run_genesis(f"{members} {option}", rules)["sections"]
+        assert (stated["arithmetic"], stated["f"], stated["hashed_proposals"]) == (5, 16, True)
+        assert len(caplog.messages) == (arithmetic in (1, 4))
 
 
-def test_a_swarm_keeps_its_arithmetic_until_a_successor_names_another():
-    assert run_genesis(FOUR)["sections"]["arithmetic"] == 1
-    assert run_genesis(f"{REPLACE} --arithmetic 2")["sections"]["arithmetic"] == 2
-    run_genesis(f"{FOUR} --arithmetic 2")
-    assert run_genesis(REPLACE, "beat = 0.7")["sections"]["arithmetic"] == 2
-    with pytest.raises(InvalidInput, match="arithmetic: only the protocol sections"):
-        run_genesis(f"{FOUR} --arithmetic 2 --protocol rounds")
-    with pytest.raises(InvalidInput, match="arithmetic must be 1, 2, 3, 4 or 5, not 6"):
-        run_genesis(f"{FOUR} --arithmetic 6")
-    assert run_genesis(f"{FOUR} --arithmetic 4")["sections"]["arithmetic"] == 4
+@pytest.mark.parametrize(
+    ("option", "rules", "words"),
+    [
+        ("--arithmetic 6", "", "arithmetic must be from 1 to 5, not 6"),
+        ("", "arithmetic = 6", "arithmetic must be from 1 to 5, not 6"),
+        ("", "kappa = 4", "rules.toml: kappa: "),
+    ],
+)
+def test_a_later_method_and_a_rule_of_rounds_are_refused(option, rules, words):
+    with pytest.raises(InvalidInput, match=words):
+        run_genesis(f"{FOUR} {option}", rules)
 
 
 def test_a_change_of_rules_keeps_the_fault_bound():
@@ -82,12 +92,11 @@ def test_a_change_of_rules_keeps_the_fault_bound():
     assert run_genesis(f"5.json {REPLACE}")["faults"] == 1
 
 
-def test_a_swarm_moves_to_sections_with_its_beat_and_never_back():
-    assert "sections" not in run_genesis(FOUR, "kappa = 4\nbeat = 0.7")
-    assert run_genesis(f"{REPLACE} --protocol sections")["sections"]["beat"] == 0.7
-    run_genesis(FOUR)
-    with pytest.raises(InvalidInput, match="cannot go back"):
-        run_genesis(f"{REPLACE} --protocol rounds")
+def test_a_proposal_for_a_file_of_rounds_follows_its_migration():
+    old = stored_rounds.build_swarm([Member.load(Path(name)) for name in FOUR.split()])
+    old.save("swarm.json")
+    assert run_genesis(f"5.json {REPLACE}")["sections"]["beat"] == stored_rounds.RULES["beat"]
+    assert Swarm.load("next.json").genesis.previous == old.migrate().genesis.id
 
 
 def test_teams_name_their_members_by_address():
@@ -115,7 +124,6 @@ def test_the_last_member_fills_an_empty_seat_and_keeps_its_teams(seat):
     assert list_crane_hosts(proposal) == {"robot2", "robot4"} - {leaver}
 
 
-@pytest.mark.parametrize("protocol", ["sections", "rounds"])
 @pytest.mark.parametrize(
     ("owner", "address", "reason"),
     [
@@ -125,12 +133,12 @@ def test_the_last_member_fills_an_empty_seat_and_keeps_its_teams(seat):
         (1, "robot9:7400", "two members have the key"),
     ],
 )
-def test_wildcards_and_duplicates_are_refused(protocol, owner, address, reason):
-    run_genesis(f"{FOUR} --protocol {protocol}")
+def test_wildcards_and_duplicates_are_refused(owner, address, reason):
+    run_genesis(FOUR)
     write_card("bad.json", owner, address)
     for others in (FOUR, REPLACE):
         with pytest.raises(InvalidInput, match=reason):
-            run_genesis(f"bad.json {others} --protocol {protocol}")
+            run_genesis(f"bad.json {others}")
 
 
 def test_a_member_cannot_move_to_a_wildcard():
@@ -154,7 +162,7 @@ def test_a_table_of_links_by_addresses_or_cards_gives_overlapping_teams(name):
     swarm = run_genesis(f"{FOUR} --links links.csv --cell-size 2")
     hosts, rules = list_hosts(swarm), swarm["sections"]
     teams = {"".join(sorted(hosts[a][-1] for a in team["agents"])) for team in rules["teams"]}
-    assert (teams, rules["arithmetic"]) == ({"123", "234"}, 4)
+    assert (teams, rules["arithmetic"]) == ({"123", "234"}, 5)
     notes = CliRunner().invoke(app, f"genesis {FOUR} --links links.csv --cell-size 2").output
     assert "thin overlap" in notes
     assert "falls apart" in notes
@@ -230,33 +238,30 @@ def read_notes(arguments):
 
 
 @pytest.mark.parametrize(
-    ("options", "rule"),
-    [("--ledger", True), ("--ledger-version 1", True), ("--ledger-version 2", 2)],
+    ("options", "rules"),
+    [("--ledger", ""), ("--ledger-version 2", ""), ("", "ledger = true"), ("", "ledger = 2")],
 )
-def test_a_new_ledger_has_arithmetic_5_and_only_version_1_gets_a_notice(options, rule):
+def test_each_new_ledger_has_version_2(options, rules):
     plain = run_genesis(FOUR)["sections"]
     for members in (REPLACE, FOUR):
-        rules = run_genesis(f"{members} {options}")["sections"]
-        assert rules == plain | {"ledger": rule, "arithmetic": 5}
-        assert rules["ledger"] is rule
-    assert ("give --ledger-version 2" in read_notes(f"{FOUR} {options}")) == (rule is True)
+        assert run_genesis(f"{members} {options}", rules)["sections"] == plain | {"ledger": 2}
 
 
-def test_an_upgrade_of_the_ledger_changes_nothing_else():
-    present = run_genesis(f"{FOUR} --ledger --arithmetic 2 --faults 0")
-    proposal = run_genesis(f"{REPLACE} --ledger-version 2")
-    del proposal["earlier"], present["earlier"]
-    assert proposal == present | {"sections": present["sections"] | {"ledger": 2}}
-    assert "raises the ledger to version 2" in read_notes(f"{REPLACE} --ledger-version 2")
+def test_a_ledger_of_version_1_is_raised_only_on_request():
+    present = store_swarm(ledger=True, arithmetic=5, hashed_proposals=True)["sections"]
+    for options, rules in ("", ""), ("", "ledger = true"), ("--ledger-version 1", ""):
+        assert run_genesis(f"{REPLACE} {options}", rules)["sections"]["ledger"] is True
+    for options, rules in ("--ledger", ""), ("--ledger-version 2", ""), ("", "ledger = 2"):
+        assert run_genesis(f"{REPLACE} {options}", rules)["sections"] == present | {"ledger": 2}
+    assert "raises the ledger to version 2" in read_notes(f"{REPLACE} --ledger")
     assert "version" not in read_notes(REPLACE)
 
 
 @pytest.mark.parametrize(("version", "step", "warns"), [(2, 0, True), (2, 1, False), (1, 0, False)])
 def test_over_eight_teams_without_a_route_get_a_warning_in_version_2(version, step, warns):
-    teams = (f'{{prefix = "t{n}", agents = {[*{n % 4, (n + step) % 4}]}}}' for n in range(9))
-    Path("teams.toml").write_text(f"teams = [{', '.join(teams)}]")
-    notes = read_notes(f"{FOUR} --rules teams.toml --ledger-version {version}")
-    assert ("coins may not arrive" in notes) == warns
+    teams = [{"prefix": f"t{n}", "agents": [*{n % 4, (n + step) % 4}]} for n in range(9)]
+    store_swarm(teams=teams, ledger=version == 1 or 2)
+    assert ("coins may not arrive" in read_notes(REPLACE)) == warns
 
 
 def test_a_swarm_keeps_version_2_of_its_ledger():
@@ -264,20 +269,16 @@ def test_a_swarm_keeps_version_2_of_its_ledger():
     for options, rules in ("", ""), ("--ledger", ""), ("", "ledger = true"):
         assert run_genesis(f"{REPLACE} {options}", rules)["sections"]["ledger"] == 2
     assert run_genesis(f"{FOUR} --ledger", "ledger = 2")["sections"]["ledger"] == 2
-    with pytest.raises(InvalidInput, match="cannot go back from version 2"):
+    with pytest.raises(InvalidInput, match="has version 2, not 1"):
         run_genesis(f"{REPLACE} --ledger-version 1")
 
 
-@pytest.mark.parametrize(
-    ("options", "words"),
-    [
-        ("--ledger-version 0", "version must be 1 or 2, not 0"),
-        ("--ledger-version 2 --protocol rounds", "--ledger-version needs the protocol sections"),
-    ],
-)
-def test_an_impossible_ledger_is_refused(options, words):
-    with pytest.raises(InvalidInput, match=words):
-        run_genesis(f"{FOUR} {options}")
+@pytest.mark.parametrize("version", [0, 1, 3])
+def test_a_new_ledger_of_another_version_is_refused(version):
+    run_genesis(FOUR)
+    for members in REPLACE, FOUR:
+        with pytest.raises(InvalidInput, match=f"a new ledger has version 2, not {version}"):
+            run_genesis(f"{members} --ledger-version {version}")
 
 
 EIGHT = " ".join(f"{owner}.json" for owner in range(1, 9))
@@ -288,7 +289,7 @@ def make_disjoint_chain():
     for owner in range(6, 10):
         write_card(f"{owner}.json", owner, f"robot{owner}:7400")
     write_chain("\n".join(f"{first},{second}" for first, second in CHAIN))
-    return run_genesis(f"{EIGHT} --links links.csv --disjoint --cell-size 4 --ledger-version 2")
+    return run_genesis(f"{EIGHT} --links links.csv --disjoint --cell-size 4 --ledger")
 
 
 def read_links(path, generation=-1):

@@ -21,7 +21,7 @@ from tmesh.fusion.density.hypotheses import selection
 )
 def test_a_run_counts_the_searches_of_its_host(command, searches, capsys):
     with mock.patch.object(selection, "attempt_poses", wraps=selection.attempt_poses) as search:
-        assert main(["run", *command.split(), "--arithmetic=5", "--device=model"]) == 0
+        assert main(["run", *command.split(), "--device=model"]) == 0
     text = capsys.readouterr().out
     assert search.called == searches
     assert re.search(rf"on the host +{search.call_count}  of \d+ fusions? needed a search", text)
@@ -31,10 +31,9 @@ def test_a_run_counts_the_searches_of_its_host(command, searches, capsys):
 @pytest.mark.parametrize(
     ("options", "false_links", "searched"),
     [
-        ("--arithmetic=5", 1, False),
-        ("--arithmetic=5", 2, True),
-        ("--arithmetic=5 --resilience=1", 2, True),
-        ("--arithmetic=1", 0, True),
+        ("", 1, False),
+        ("", 2, True),
+        ("--resilience=1", 2, True),
     ],
 )
 def test_fuse_tells_whether_the_host_searched(options, false_links, searched, tmp_path, capsys):

@@ -19,11 +19,11 @@ from tests.sw.node.swarms import simulated
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.cli.node_text import print_notes, print_result
-from tmesh.consensus.finality import Act, ValueCertificate, Vote
+from tmesh.consensus.finality import ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.fusion import encode_evidence
 from tmesh.node.testnet import folders
 from tmesh.support.errors import InvalidInput
-from tmesh_legacy.rounds.decision import Decision
-from tmesh_legacy.rounds.rules import RULES
 
 TMESH = [sys.executable, "-m", "tmesh"]
 
@@ -98,7 +98,7 @@ def test_cards_become_a_swarm_file(tmp_path: Path) -> None:
     output = tmp_path / "swarm.json"
     shown = call("genesis", *cards, "--output", output, "--rules", tmp_path / "rules.toml")
     assert "4 members, 1 may be Byzantine" in shown
-    assert json.loads(output.read_text())["rules"]["beat"] == 0.2
+    assert json.loads(output.read_text())["sections"]["beat"] == 0.2
 
 
 @pytest.mark.parametrize(
@@ -150,17 +150,14 @@ def test_a_testnet_whose_port_is_taken_says_so_and_leaves_no_process(tmp_path: P
 @simulated
 async def test_a_journal_shows_open_decisions(tmp_path: Path) -> None:
     """Also while the node runs."""
-    *_, folder = folders(tmp_path, 4, 7_520, rules=RULES)
+    *_, folder = folders(tmp_path, 4, 7_520)
     async with tmesh.Node(folder) as node:
         opened = asyncio.create_task(node.decide("pad 3", {"east": 0.75, "west": 0.25}))
         await asyncio.sleep(0.05)
         shown = call("journal", "show", folder)
         opened.cancel()
-    assert shown.splitlines() == [
-        "pad 3: opening +32768",
-        "pad 3: enter epoch 1",
-        "pad 3: statement epoch 1 round 0: +32768",
-    ]
+    report = encode_evidence({"east": 0.75, "west": 0.25}, 3)
+    assert f"pad 3: opening {report.hex()[:32]}" in shown.splitlines()
 
 
 def test_a_value_in_frames_is_never_printed_without_its_frame(capsys):
@@ -169,8 +166,7 @@ def test_a_value_in_frames_is_never_printed_without_its_frame(capsys):
 
     def certify(frames):
         verdict = tmesh.fuse([tmesh.Direction([1, 0, 0], frames=frames), None]).verdict
-        decision, commit = Decision.of_all(b"wind", 2), Vote(Act.COMMIT, 1, 0)
-        return ValueCertificate.label_votes(decision, commit, 0b11, bytes(128), verdict)
+        return ValueCertificate(slot=Slot("wind"), deciders=(0b11, 0), verdict=verdict)
 
     print_notes(certify(frames))
     assert "the value is in the common frame" in capsys.readouterr().err

@@ -12,7 +12,7 @@ DECOMPOSED = "cafe\u0301"
 
 @pytest.fixture(scope="module")
 def home(tmp_path_factory):
-    homes = folders(tmp_path_factory.mktemp("swarm"), 1, 7468, arithmetic=5)
+    homes = folders(tmp_path_factory.mktemp("swarm"), 1, 7468)
     with running(homes):
         yield homes[0]
 

@@ -145,16 +145,6 @@ def test_a_gif_animates_the_stages_if_there_are_any(run_gossip, change, frames):
     assert Path("run.gif").stat().st_size < 1e6
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("change", ["config=ulx3s-tensor", "rules.arithmetic=2"])
-def test_an_older_arithmetic_tells_its_own_stages(run_gossip, change):
-    text, result = run_gossip(change, options="--device model --picture run.svg")
-    assert list_titles(text) == "Gossip, Sheaf check, Collapse, Certificate"
-    assert "from the host's first guess" in text
-    assert "1 of 6 cycles obstructs" in text
-    assert "by_gossip" not in result["answers"][0]["stages"]
-
-
 def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
     changes = (
         "agents=9",
@@ -180,7 +170,10 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
         (["agents=8", "topology.kind=ring"], "in doubt 8 agents"),
         (["seconds=0.5"], "No honest agent has a certificate"),
         (["byzantine={equivocate=[0]}"], "1 excluded by a fraud proof"),
-        (["agents=8", "topology.kind=ring", "rules.arithmetic=2"], "The frames are wrong"),
+        (
+            ["agents=8", "topology.kind=ring", "question.lie=60", "byzantine={evidence=1}"],
+            "The frames are wrong",
+        ),
         (["agents=13", "byzantine={deceive=3}"], "mean weight"),
         (["partitions.0.groups=[[0]]", "partitions.0.end=10"], "No frame for the honest agent 0."),
     ],

@@ -23,8 +23,7 @@ def run_ledger(capsys):
 
     def run(options):
         assert not main(["run", "ledger", "--json", "run.json", *options.split()])
-        text, notes = capsys.readouterr()
-        assert "older" not in notes
+        text = capsys.readouterr().out
         assert len(text.splitlines()) <= 25
         return " ".join(text.split()), json.loads(Path("run.json").read_bytes())
 
@@ -84,9 +83,8 @@ def test_a_campaign_varies_the_load_the_liars_and_the_split(capsys):
         '"partitions.0" = [{ start = 0, end = 1, groups = [[0, 2, 4, 6, 8, 10]] }]\n'
     )
     assert not main(["campaign", "study.toml", "--workers", "1", "--picture", "study.svg"])
-    text, notes = capsys.readouterr()
+    text = capsys.readouterr().out
     assert "latency" in text
-    assert "older" not in notes
     with Path("study.csv").open(encoding="utf-8") as file:
         rows = list(csv.DictReader(file))
     assert all(row["committed"] == row["payments"] for row in rows)

@@ -51,7 +51,7 @@ def write_swarm(*lines: str, mesh: str = "complete") -> Scenario:
 
 
 def test_the_headline_calls_ambiguous_frames_ambiguous() -> None:
-    result = tmesh.run(write_swarm('question.kind = "frames"', "rules.arithmetic = 4"))
+    result = tmesh.run(write_swarm('question.kind = "frames"'))
     [answer] = result.answers
     assert "certified a common frame for 7 of 7" in state_outcome(result)
     doubted = dataclasses.replace(answer, fused=dataclasses.replace(answer.fused, unconfirmed=True))
@@ -62,10 +62,9 @@ def test_the_headline_calls_ambiguous_frames_ambiguous() -> None:
 @pytest.mark.long
 def test_the_output_is_a_sentence_and_a_short_table(capsys) -> None:
     write_swarm(CHAIN, "byzantine.mute = 1")
-    assert main(["run", "swarm.toml", "--device", "verilator", "--config", "ecpix5"]) == 0
+    assert main(["run", "swarm.toml", "--device", "verilator", "--config", "ulx3s-25f-tensor"]) == 0
     output, notices = capsys.readouterr()
-    [notice] = notices.splitlines()
-    assert notice.startswith("tmesh: this is the older engine 'ecpix5'")
+    assert not notices
     sentence, table = output.split("\n\n")
     assert sentence.startswith("All 6 honest agents certified a common frame for 6 of 7 agents")
     assert len(table.splitlines()) <= 16
@@ -280,8 +279,6 @@ def test_a_cell_changes_with_the_file_of_a_later_question() -> None:
 @pytest.mark.parametrize(
     ("command", "reason"),
     [
-        ("arena frames", "the arena takes none"),
-        ("campaign study.toml", 'needs "messages"'),
         ("protocols frames --agents 30", "--agents has no effect"),
         ("protocols default", "without partitions"),
     ],
@@ -289,7 +286,6 @@ def test_a_cell_changes_with_the_file_of_a_later_question() -> None:
 def test_an_unsuitable_scenario_gets_a_line(
     command: str, reason: str, run_command: Command
 ) -> None:
-    Path("study.toml").write_text('scenario = "frames"\nmodel = "rounds"\nvary.kills = [0]')
     [line] = run_command(command, 2).splitlines()
     assert reason in line
 

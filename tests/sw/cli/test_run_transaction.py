@@ -73,10 +73,9 @@ def test_other_endings_are_told_and_drawn(run_transaction, changes, outcome):
     assert outcome in " ".join(text.split())
 
 
-@pytest.mark.parametrize("rules", [{}, {"arithmetic": 3}, {"arithmetic": 5}])
-def test_a_bare_scenario_computes_on_a_tensor_engine_in_any_arithmetic(rules):
+def test_a_bare_scenario_computes_on_a_tensor_engine():
     question = {"kind": "transaction"}
-    result = tmesh.run(tmesh.Scenario(agents=5, device="verilator", question=question, rules=rules))
+    result = tmesh.run(tmesh.Scenario(agents=5, device="verilator", question=question))
     assert result.answers[0].right
     assert not any(result.host_operations.values())
 

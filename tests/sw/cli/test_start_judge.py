@@ -53,7 +53,7 @@ def test_a_bad_judge_gets_one_line_before_the_node_starts(options, reason, capsy
 
 
 def test_a_judge_decides_before_and_after_a_change_of_members():
-    folders = testnet.folders("swarm", 2, find_free_ports(2), ledger_version=2)
+    folders = testnet.folders("swarm", 2, find_free_ports(2), ledger=True)
     clients = [Client(folder, PATIENCE) for folder in folders]
     swarm = Swarm.load("swarm/0/swarm.json")
 

@@ -4,9 +4,8 @@ import networkx as nx
 import pytest
 
 from tests.public_data import find_data
-from tmesh.formats.surveys.k7 import read_delivery
+from tmesh.formats import EdgeOptions, read_edges
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.legacy.experiments.hops import find_good_links, read_well_connected
 
 TRACE = """\
 {"node_count": 3, "channels": [11, 26]}
@@ -17,6 +16,12 @@ datetime,src,dst,channel,mean_rssi,pdr,tx_count
 2020-01-01T11:00:00.0,a,b,26,-71.5,0.5,100
 2020-01-01T11:00:05.0,b,a,26,-72.0,0.9,100
 """
+
+
+def read_delivery(path, channel):
+    """Return the share of delivered frames, by the names of sender and receiver."""
+    survey = read_edges(path, EdgeOptions(where=(("channel", str(channel)),)))
+    return {(survey.names[a], survey.names[b]): share for (a, b), share in survey.delivery.items()}
 
 
 def test_a_missing_row_is_a_lost_burst(tmp_path):
@@ -33,5 +38,7 @@ def test_a_share_in_percent_is_refused_with_its_line(tmp_path):
 @pytest.mark.slow
 def test_the_well_connected_radios_of_grenoble_are_those_of_its_description():
     trace = find_data("grenoble-radio/grenoble.k7.gz")
-    graph = find_good_links(read_well_connected(trace, 26))
+    shares = read_delivery(trace, 26)
+    good = nx.Graph((a, b) for a, b in shares if min(shares[a, b], shares.get((b, a), 0)) >= 0.5)
+    graph = good.subgraph(max(nx.connected_components(good), key=len))
     assert (len(graph), nx.diameter(graph), nx.is_biconnected(graph)) == (41, 8, True)

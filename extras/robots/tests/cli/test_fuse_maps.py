@@ -1,4 +1,4 @@
-"""`tmesh fuse` turns sightings into a map, and takes a version of the arithmetic."""
+"""`tmesh fuse` turns sightings into a map."""
 
 import csv
 import json
@@ -113,19 +113,9 @@ def test_sightings_without_an_overlap_place_no_second_agent() -> None:
     assert (result["backed"], result["links"]) == (False, [])
 
 
-def test_the_option_arithmetic_stands_for_a_configuration() -> None:
-    versions = ("--arithmetic 1", "--arithmetic 2", "--arithmetic 3")
-    configs = ("", "--config ecpix5", "--config ecpix5-map")
-    links = EXAMPLES.parent / "tests/released/c4705b8/evidence/frames.csv"
-    digests = [fuse(links, option)["digest"] for option in versions + configs]
-    assert digests[:3] == digests[3:]
-    assert digests[0] not in digests[1:3]
-
-
 @pytest.mark.parametrize(
     ("file", "options", "message"),
     [
-        ("sightings", "--arithmetic 2", "must be 3 for a map"),
         ("headings", "--arithmetic 6", "arithmetic must be"),
         ("sightings", "--sensor meters=1", "--sensor takes each of metres,"),
         ("sightings", "--sensor metres=1 --sensor metres=2", "at most once"),

@@ -71,14 +71,10 @@ def test_the_map_is_the_true_shape_that_best_fits_the_stated_positions() -> None
     assert mapped == pytest.approx(turn.apply(true) + stated.mean(axis=0), abs=0.5)
 
 
-def test_a_map_selects_arithmetic_3_and_other_questions_can() -> None:
-    assert Scenario(question={"kind": "point", "then": {"kind": "map"}}).arithmetic == 3
-    frames = Scenario(agents=7, device="model", question={"kind": "frames"}, topology={"radius": 1})
-    assert frames.arithmetic == 1
-    result = tmesh.run(frames.varied(rules={"arithmetic": 3}))
-    assert (result.rules.arithmetic, result.answers[0].right) == (3, True)
+def test_a_map_is_refused_on_an_open_device_of_another_design() -> None:
+    scenario = Scenario(agents=7, question={"kind": "map"}, topology={"radius": 1})
     with pytest.raises(NotSupported, match=r"the kind map needs .* ecpix5-map"):
-        run_swarm({}, rules={"arithmetic": 2})
+        tmesh.run(scenario, tmesh.open_device("model", "ecpix5-tensor"))
 
 
 @pytest.mark.parametrize(

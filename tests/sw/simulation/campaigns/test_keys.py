@@ -11,12 +11,12 @@ import pytest
 from tmesh.simulation.campaigns import Campaign, Store, code
 from tmesh.support.errors import InvalidInput, SimulationError
 
-#: A user's module, and the store that the release 28025b9 wrote for it.
-RELEASED_MODULE = (
-    "import math\n\nfrom tmesh.campaigns import Campaign\n\n\n"
+MODULE = (
+    "import math\n\nfrom tmesh.simulation.campaigns import Campaign\n\n\n"
     'def measure(cell, seed):\n    return math.prod([cell["slope"], seed])\n'
 )
-MODULE = RELEASED_MODULE.replace("tmesh.", "tmesh.simulation.")
+
+#: The store that the first release wrote for such a module.
 RELEASED_STORE = (
     '{"tmesh run": "e21404d2390da6544ead90ee1306d2ea", '
     '"about": {"cell": {"slope": 2}, "seed": 3}, "result": 6}\n'
@@ -96,14 +96,14 @@ def test_a_worker_with_another_package_is_refused(package, function, other, monk
     assert plan().runs[0].key != campaign.runs[0].key
 
 
-@pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-def test_released_runs_still_count_if_no_code_of_tmesh_made_them():
-    Path("line.py").write_text(RELEASED_MODULE)
+def test_a_store_of_the_first_release_opens_and_keeps_its_runs():
+    Path("line.py").write_text(MODULE)
     Path("runs.jsonl").write_text(RELEASED_STORE)
     with Store("runs.jsonl") as store:
-        assert plan(store).missing == []
-        assert plan(store).results({"slope": 2}) == [6]
-    assert Path("runs.jsonl").read_text() == RELEASED_STORE
+        assert store["e21404d2390da6544ead90ee1306d2ea"] == 6
+        measure(plan(store))
+        assert store.count_results() == 2
+    assert Path("runs.jsonl").read_text().startswith(RELEASED_STORE)
 
 
 @pytest.mark.parametrize(("module", "counts"), [("numpy", True), ("tmesh", False), ("rich", False)])

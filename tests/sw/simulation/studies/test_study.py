@@ -16,16 +16,15 @@ from tmesh.formats.tidy import load_runs
 from tmesh.simulation.campaigns import Store, spawn_seeds
 from tmesh.simulation.network import GilbertElliott
 from tmesh.simulation.studies.study import Runs, Study
-from tmesh_lab.legacy.experiments import ether
-from tmesh_legacy.rounds.model.course import decide
+from tmesh.simulation.swarm import run
+from tmesh_lab.experiments import ether
 
 STUDY = """
 scenario = "base.toml"
-model = "rounds"
 seeds = 3
 [vary]
 "byzantine.stubborn" = [0, 2]
-"rules.kappa" = [4, 8]
+"rules.window" = [4, 8]
 majority = [0.8]
 """
 
@@ -40,7 +39,7 @@ def file(tmp_path: Path) -> Path:
 
 def test_each_combination_has_a_scenario(file: Path) -> None:
     made = {
-        tuple(chosen.values()): (one.byzantine, one.rules["kappa"], one.majority, one.agents)
+        tuple(chosen.values()): (one.byzantine, one.rules["window"], one.majority, one.agents)
         for chosen, one in Study.load(file).combinations()
     }
     assert made == {
@@ -56,18 +55,18 @@ def test_the_command_writes_a_line_for_each_run(file: Path) -> None:
     picture = file.with_suffix(".svg")
     done = CliRunner().invoke(app, ["campaign", str(file), "--picture", str(picture)])
     assert done.exit_code == 0, done.output
-    assert "| byzantine.stubborn 2, rules.kappa 8, majority 0.8 | 3 | 100 | 100 |" in done.output
+    assert "| byzantine.stubborn 2, rules.window 8, majority 0.8 | 3 | 100 | 100 |" in done.output
     with file.with_suffix(".csv").open() as text:
         rows = list(csv.DictReader(text))
     assert len(rows) == 12
-    assert {row["rules.kappa"] for row in rows} == {"4", "8"}
+    assert {row["rules.window"] for row in rows} == {"4", "8"}
     assert all(row["decided"] == "True" for row in rows)
     assert "<svg" in picture.read_text()
 
 
 @pytest.mark.slow
 def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
-    (file.parent / "base.toml").write_text("agents = 24\n")
+    (file.parent / "base.toml").write_text("agents = 12\ntopology.radius = 0.6\n")
     costs = file.with_suffix(".json")
     assert main(["campaign", str(file), "--seed", "7", "--json", str(costs)]) == 0
     assert json.loads(costs.read_text())["runs"] == 12
@@ -75,14 +74,15 @@ def test_the_seed_of_a_line_repeats_its_run(file: Path) -> None:
     assert runs["seed"].tolist() == 4 * spawn_seeds(7, 3)
     scenarios = [one for _, one in Study.load(file).combinations() for _ in range(3)]
     again = [
-        decide(one, seed, 720).rounds for one, seed in zip(scenarios, runs["seed"], strict=True)
+        run(one.varied(device="model"), seed=seed).bytes
+        for one, seed in zip(scenarios, runs["seed"], strict=True)
     ]
     assert len(set(again[-3:])) > 1  # the seed matters
-    assert again == runs["rounds"].tolist()
+    assert again == runs["bytes"].tolist()
 
 
 @pytest.mark.slow
-def test_tmesh_run_repeats_a_line_with_messages(file: Path) -> None:
+def test_tmesh_run_repeats_a_line(file: Path) -> None:
     base, again = file.with_name("base.toml"), file.with_name("again.json")
     swarm = "agents = 5\nmajority = 1\ntopology.kind = 'complete'\n"
     base.write_text(swarm + "device = 'model'\nchannel = 'wifi'\n")
@@ -118,7 +118,7 @@ def test_another_file_of_evidence_is_another_campaign(file: Path, tmp_path: Path
 
 @pytest.mark.slow_cases(metric=["decided"])
 @pytest.mark.parametrize(
-    ("metric", "reason"), [("decided", ""), ("seconds", "rounds have no"), ("speed", "is none of")]
+    ("metric", "reason"), [("decided", ""), ("rounds", "is none of"), ("speed", "is none of")]
 )
 def test_a_picture_is_refused_before_the_campaign(
     file: Path, capsys: pytest.CaptureFixture[str], metric: str, reason: str
@@ -196,3 +196,24 @@ def test_a_mistake_is_one_line(
     shown = capsys.readouterr().err
     assert shown.count("\n") == 1
     assert reason in shown
+
+
+@pytest.mark.parametrize("model", ["rounds", "messages"])
+def test_the_retired_key_model_is_refused_by_name(
+    file: Path, capsys: pytest.CaptureFixture[str], model: str
+) -> None:
+    file.write_text(f"model = '{model}'\nvary.agents = [4]\n")
+    assert main(["campaign", str(file)]) == 2
+    [line] = capsys.readouterr().err.splitlines()
+    assert "liars.toml: model: " in line
+
+
+@pytest.mark.slow
+def test_a_campaign_without_a_scenario_decides_a_choice_and_draws_it(file: Path) -> None:
+    file.write_text("seeds = 1\nvary.majority = [0.9]\n")
+    picture = file.with_suffix(".svg")
+    assert main(["campaign", str(file), "--workers", "1", "--picture", str(picture)]) == 0
+    with file.with_suffix(".csv").open() as text:
+        [row] = csv.DictReader(text)
+    assert (row["decided"], row["followed"], row["rounds"]) == ("True", "True", "")
+    assert "<svg" in picture.read_text()

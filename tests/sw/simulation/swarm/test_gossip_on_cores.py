@@ -11,7 +11,6 @@ from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.simulation.studies.variation import vary_scenario
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.entropy import SpectrumWriter
@@ -21,7 +20,6 @@ from tmesh_hw.tensor.weigh import TensorWeigh
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")
-LOOPED = vary_scenario(GOSSIP, {"rules.arithmetic": 5}, [])
 
 #: One output bit of each block is stuck at 1, with the weight 2⁻⁸ in a real part. The entropy is
 #: only compared with a limit, so its bit has the weight 1.
@@ -34,7 +32,7 @@ FAULTS = {
     "entropy": (SpectrumWriter, "o.payload", lambda out: out | 1 << 18 + 16),
 }
 
-#: The same for the blocks that only arithmetic 5 uses. A residual's bit has the weight of 7°.
+#: The same for the blocks that only the closed loop uses. A residual's bit has the weight of 7°.
 LOOP_FAULTS = {
     "purify": (TensorPurify, "o.payload", lambda out: out | 1 << 8),
     "weigh": (TensorWeigh, "o.payload", lambda out: out | 1 << 21),
@@ -64,20 +62,14 @@ def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
 ) -> None:
     """One test has all faults, so that parallel workers build the simulator only once."""
     right = expected.certificates[0].verdict
-    for number, block in enumerate(FAULTS):
+    for number, block in enumerate([*FAULTS, *LOOP_FAULTS]):
         switch_faults(core, 1 << number)
         result = tmesh.run(GOSSIP, core)
         assert result.certificates[0].verdict.digest != right.digest, block
     switch_faults(core, 0)
-    assert tmesh.run(GOSSIP, core).certificates[0].verdict == right
-
-    right = tmesh.run(LOOPED.varied(device="model")).certificates[0].verdict
-    result = tmesh.run(LOOPED, core)
+    result = tmesh.run(GOSSIP, core)
     assert result.certificates[0].verdict == right
     assert_host_computes_nothing(result)
-    for number, block in enumerate(LOOP_FAULTS, len(FAULTS)):
-        switch_faults(core, 1 << number)
-        assert tmesh.run(LOOPED, core).certificates[0].verdict.digest != right.digest, block
 
 
 @pytest.mark.long
@@ -93,9 +85,6 @@ def test_the_netlist_gives_the_certificate_of_the_model(
     assert (result.device, result.cycles > 0) == ("netlist", True)
     assert all(result.operations.values())
     assert_host_computes_nothing(result)
-    looped, model = (tmesh.run(LOOPED.varied(device=name)) for name in (device, "model"))
-    assert looped.certificates[0].encoded == model.certificates[0].encoded
-    assert_host_computes_nothing(looped)
 
 
 @pytest.mark.slow
@@ -111,42 +100,15 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
     assert_host_computes_nothing(result)
 
 
-@pytest.mark.parametrize(("config", "arithmetic"), [("ulx3s-tensor", 1), ("ecpix5-tensor", 4)])
-@pytest.mark.parametrize("named", ["ulx3s-25f-tensor", "default"])
-def test_the_arithmetic_follows_the_device(named: str, config: str, arithmetic: int) -> None:
-    result = tmesh.run(GOSSIP.varied(config=named), tmesh.open_device("model", config))
-    assert (result.rules.arithmetic, result.answers[0].right) == (arithmetic, True)
+@pytest.mark.parametrize("config", ["ulx3s-tensor", "narrow", "ecpix5", "ecpix5-tensor"])
+def test_any_design_gives_the_same_certificate(config: str, expected: SectionResult) -> None:
+    result = tmesh.run(GOSSIP, tmesh.open_device("model", config))
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
 
 
-def test_a_device_of_arithmetic_4_certifies_the_value_of_arithmetic_5(expected) -> None:
-    own = tmesh.run(LOOPED.varied(device="model"))
-    shared = tmesh.run(LOOPED, tmesh.open_device("model", "ecpix5-tensor"))
-    assert shared.answers[0].right
-    assert shared.certificates[0].verdict == own.certificates[0].verdict
-    assert shared.certificates[0].verdict != expected.certificates[0].verdict
-
-
-def test_the_older_engine_stands_in_for_arithmetic_1() -> None:
-    result = tmesh.run(GOSSIP.varied(device="model", rules={"arithmetic": 1}))
-    older = tmesh.run(GOSSIP.varied(device="model", config="ulx3s-tensor"))
-    assert result.certificates[0].verdict == older.certificates[0].verdict
-
-
-def test_any_core_with_the_scenario_s_arithmetic_gives_its_value(expected: SectionResult) -> None:
-    core = tmesh.open_device("model", tmesh.CoreConfig(arithmetic=GOSSIP.arithmetic))
-    assert tmesh.run(GOSSIP, core).certificates[0].verdict == expected.certificates[0].verdict
-
-
-@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
-def test_the_gossip_runs_on_any_board_with_its_blocks(config: str) -> None:
-    arithmetic = 4 if config == "ecpix5-tensor" else 1
-    with ModelledBoard(CONFIGS[config].with_arithmetic(arithmetic)) as board:
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5", "ulx3s-tensor"])
+def test_the_gossip_runs_beside_any_board(config: str, expected: SectionResult) -> None:
+    with ModelledBoard(CONFIGS[config]) as board:
         result = tmesh.run(GOSSIP.varied(device=board.device))
-    assert (result.rules.arithmetic, result.answers[0].right) == (board.config.arithmetic, True)
-
-
-@pytest.mark.long
-def test_the_gossip_runs_on_a_board_with_the_older_engine(capsys: pytest.CaptureFixture) -> None:
-    with SimulatedBoard("ulx3s-tensor") as board:
-        assert main(["run", "gossip", "--device", board.device]) == 0
-    assert "All 4 honest agents certified a common frame for 5 of 5" in capsys.readouterr().out
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
+    assert (result.host_operations == result.operations) == (config == "ulx3s-tensor")

@@ -151,10 +151,9 @@ def test_agents_that_follow_their_own_teams_spend_coins_of_others_without_their_
         {"kills": 30, "payments__duration": 2},
         {"channel": "802.11"},
         {"channel": "uav-mesh"},
-        {"rules__ledger": True},
-        {"rules__ledger": True, "byzantine": {"late": [1, 5, 9]}, "kills": 10},
-        {"rules": {"ledger": 2}, "teams": None},
-        {"rules": {"ledger": 2}, "teams": {"cell_size": 3, "split_seconds": 0.5}},
+        {"byzantine": {"late": [1, 5, 9]}, "kills": 10},
+        {"rules": {}, "teams": None},
+        {"rules": {}, "teams": {"cell_size": 3, "split_seconds": 0.5}},
     ],
     ids=str,
 )
@@ -179,7 +178,7 @@ def test_the_load_is_fixed_for_each_team_and_a_share_of_it_crosses():
 #: Four disjoint teams of four in a ring.
 DISJOINT = vary(
     agents=16,
-    rules={"ledger": 2},
+    rules={},
     teams={"disjoint": True, "cell_size": 4},
     payments={"duration": 1, "load": 3, "coins": 2, "follow": "own"},
 )
@@ -190,17 +189,15 @@ def are_linked(result, first, second):
     return any(set(link) & teams[first] and set(link) & teams[second] for link in result.links)
 
 
-def test_a_scenario_keeps_version_1_unless_its_rules_name_2():
+@pytest.mark.parametrize("rules", [{}, {"ledger": True}, {"ledger": 2}], ids=str)
+def test_the_ledger_of_a_scenario_has_version_2(rules):
     idle = vary(DISJOINT, payments={"duration": 0.1, "load": 0})
-    for rules, version in ({}, 1), ({"ledger": True}, 1), ({"ledger": 2}, 2):
-        assert tmesh.run(idle.varied(rules=rules)).roster.genesis.ledger_version == version
+    assert tmesh.run(idle.varied(rules=rules)).roster.genesis.ledger_version == 2
 
 
-@pytest.mark.parametrize(
-    ("agents", "rule", "follows_all"), [(32, 2, True), (36, 2, False), (36, True, True)]
-)
-def test_only_version_2_stops_following_all_of_over_eight_teams(agents, rule, follows_all):
-    idle = vary(DISJOINT, agents=agents, rules__ledger=rule, payments={"duration": 0.1, "load": 0})
+@pytest.mark.parametrize(("agents", "follows_all"), [(32, True), (36, False)])
+def test_an_agent_follows_all_of_at_most_eight_teams(agents, follows_all):
+    idle = vary(DISJOINT, agents=agents, payments={"duration": 0.1, "load": 0})
     result = tmesh.run(idle)
     assert result.is_at_rest
     assert len(result.roster.teams) == agents // 4
@@ -278,10 +275,8 @@ def test_the_rule_ledger_changes_no_verdict_of_a_question():
             {"payments": None, "question": {"kind": "frames"}, "teams__disjoint": True},
             "frames need overlaps",
         ),
-        ({"decisions": 2}, "belong to rounds"),
         ({"payments__follow": "some"}, "follow"),
         ({"teams__captured": 4}, "only 3 teams"),
-        ({"payments": None, "teams": None, "rules": {"ledger": True}}, "ledger"),
     ],
 )
 def test_a_scenario_that_cannot_run_is_refused(changes, complaint):

@@ -1,4 +1,4 @@
-"""A scenario chooses its protocol, and one of *sections* needs nothing of earlier releases."""
+"""A scenario chooses its protocol, and refuses the keys that no protocol has."""
 
 import inspect
 import subprocess
@@ -8,15 +8,14 @@ from pathlib import Path
 import pytest
 
 import tmesh
-from tmesh.simulation.studies.study import Study
+from tmesh.cli import main
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh.support.deprecation import Deprecated
+from tmesh.simulation.swarm.scenario import SHIPPED
 from tmesh.support.errors import InvalidInput, NotSupported
 
 SMALL = Scenario(agents=4, majority=1.0, device="model", topology={"kind": "complete"})
-CHOICE = SMALL.varied(question={"kind": "choice"})
 
-#: Runs the commands of a user of *sections*, and prints the modules that they must not load.
+#: Runs a user's commands, and prints the modules that they must not load.
 PROGRAM = """
 import sys
 from tmesh.cli import main
@@ -37,42 +36,84 @@ def files(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_run_and_a_campaign_of_sections_load_nothing_of_legacy():
+def test_a_run_and_a_campaign_load_neither_the_lab_nor_legacy():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert done.stdout.splitlines()[-1] == "loaded:"
 
 
-@pytest.mark.parametrize(("scenario", "kind"), [(CHOICE, SectionResult), (SMALL, tmesh.Result)])
-def test_either_protocol_runs_and_measures_a_unanimous_swarm(scenario, kind):
-    result = tmesh.run(scenario)
-    assert type(result) is kind
-    metrics = scenario.protocol.measure(result)
+def test_a_scenario_without_a_question_decides_a_choice():
+    result = tmesh.run(SMALL)
+    assert type(result) is SectionResult
+    assert result.certificates == tmesh.run(SMALL.varied(question={"kind": "choice"})).certificates
+    metrics = SMALL.protocol.measure(result)
     assert (metrics["decided"], metrics["followed"], metrics["split"]) == (True, True, False)
     assert metrics["seconds"] == result.seconds
 
 
-def test_only_rounds_replaces_a_floating_point_device():
+@pytest.mark.parametrize("scenario", [Scenario(), Scenario.default()], ids=["bare", "default"])
+def test_the_default_scenarios_ask_for_a_choice(scenario):
+    assert [question.kind for question in scenario.questions] == ["choice"]
+
+
+def test_payments_replace_the_choice_that_a_scenario_does_not_state():
+    assert SMALL.varied(payments={}).questions == []
+
+
+@pytest.mark.parametrize("name", SHIPPED)
+def test_a_shipped_scenario_states_no_version(name):
+    assert not Scenario.shipped(name).rules.keys() & {"arithmetic", "ledger"}
+
+
+def test_a_floating_point_device_is_refused():
     with pytest.raises(NotSupported, match="reference: agents sign the bits of exact devices"):
-        tmesh.run(CHOICE.varied(device="reference"))
-    with pytest.warns(Deprecated, match="`model` runs instead"):
-        assert tmesh.run(SMALL.varied(device="reference")).device == "model"
+        tmesh.run(SMALL.varied(device="reference"))
 
 
-def test_sections_has_no_round_model():
-    study = Study(scenario="point.toml", model="rounds", vary={"agents": [4]})
-    with pytest.raises(InvalidInput, match=r'agents 4: model: .* question needs "messages"'):
-        study.combinations()
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("decisions = 2", "decisions: "),
+        ("successive = true", "successive: "),
+        ("subsets = [{ name = 'a', agents = [0, 1] }]", "subsets: "),
+        ("states = 'states.csv'", "states: "),
+        ("faulty = 1", "faulty: "),
+        ("rules.kappa = 4", "rules: kappa: "),
+        ("rules.f = 14", "rules: f: "),
+        ("rules.arithmetic = 6", "rules: arithmetic must be from 1 to 5"),
+        ("byzantine.deaf = 1", "byzantine: 'deaf' is none of"),
+        ("ledger.load = 1", "ledger: the table of a ledger's settings is [payments]"),
+    ],
+)
+def test_a_key_or_liar_that_does_not_exist_is_refused_by_name(line, name, capsys):
+    Path("own.toml").write_text(f"agents = 4\n{line}\n")
+    assert main(["run", "own.toml"]) == 2
+    [complaint] = capsys.readouterr().err.splitlines()
+    assert complaint.startswith(f"tmesh: own.toml: {name}")
 
 
-def test_the_keys_of_rounds_come_last_and_sections_refuses_each():
-    values = {"decisions": 2, "successive": True, "subsets": [{"name": "a", "agents": [0, 1]}]}
-    assert list(Scenario.model_fields)[-3:] == list(values)
-    for key, value in values.items():
-        assert "*rounds*" in Scenario.model_fields[key].description
-        SMALL.varied(**{key: value})
-        with pytest.raises(InvalidInput, match="belong to scenarios without it"):
-            CHOICE.varied(**{key: value})
+def test_payments_are_no_stream():
+    with pytest.raises(InvalidInput, match="hertz: a stream certifies"):
+        SMALL.varied(payments={}, hertz=5)
+
+
+@pytest.mark.parametrize(
+    ("keys", "design"),
+    [
+        ({}, "ulx3s-25f-tensor"),
+        ({"payments": {}}, "ulx3s-25f-tensor"),
+        ({"question": {"kind": "frames"}}, "ulx3s-25f-tensor"),
+        ({"question": {"kind": "frames"}, "config": "ecpix5-tensor"}, "ecpix5-tensor"),
+        ({"question": {"kind": "point", "then": {"kind": "trail"}}}, "ecpix5-trail"),
+        ({"question": {"kind": "map"}, "config": "ulx3s-25f-tensor"}, "ecpix5-map"),
+        ({"question": {"kind": "trail", "then": {"kind": "direction"}}}, "ecpix5-map"),
+        ({"device": "serial:/dev/ttyUSB0"}, None),
+        ({"device": "serial:/dev/ttyUSB0", "config": "ecpix5-map"}, "ecpix5-map"),
+    ],
+    ids=str,
+)
+def test_the_default_design_suits_the_questions(keys, design):
+    assert SMALL.varied(**keys).choose_core() == design
 
 
 def test_run_is_the_function_in_its_source():

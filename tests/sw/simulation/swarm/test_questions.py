@@ -126,7 +126,7 @@ def test_a_file_gives_a_value_but_no_error(tmp_path: Path) -> None:
         ({}, {"rules": {"kappa": 4}}, "rules: kappa"),
         ({}, {"rules": {"witnesses": 8}}, "more than the 7 agents"),
         ({}, {"byzantine": {"sacrifice": 1}}, "sacrifice"),
-        ({}, {"decisions": 2}, "question.then"),
+        ({}, {"decisions": 2}, "decisions"),
         ({}, {"evidence": "beliefs.csv"}, "would not be read"),
     ],
 )

@@ -18,16 +18,12 @@ OTHER_VALUES = {
     "majority": 0.1,
     "confidence": 0.1,
     "noise": 3.0,
-    "successive": True,
     "topology.kind": "ring",
     "topology.radius": 0.9,
     "topology.refresh": 0.001,
     "channel.sigma": 2.0,
     "channel.burst_loss": 0.9,
     "channel.recover": 0.01,
-    "rules.kappa": 8,
-    "rules.spot": 0,
-    "rules.horizon": 2,
     "question.noise": 30.0,
     "question.tolerance_degrees": 0.01,
     "question.one_sided": True,
@@ -46,7 +42,6 @@ OTHER_VALUES = {
 SCENARIOS = {
     "files": ({"evidence": "beliefs.csv", "edges": "links.csv"}, "majority topology.kind"),
     "no preference": ({"confidence": 0.0, "channel": "lan"}, "majority channel.sigma"),
-    "interference": ({"rules": {"amplify": "interfere"}}, "rules.kappa rules.spot"),
     "choice": ({"question": {"kind": "choice"}, "byzantine": {"stubborn": 1}}, "question.lie"),
     "point": ({"question": {"kind": "point"}}, "noise question.tolerance_degrees question.sensor"),
     "map": (
@@ -65,8 +60,6 @@ def tables(tmp_path, monkeypatch):
 
 def summarise_run(scenario):
     result = run(scenario, seed=1)
-    if scenario.question is None:
-        return result.seconds, result.outcomes.tolist(), result.opinions.tolist(), result.frames
     return result.seconds, result.bytes, [answer.certificate.verdict for answer in result.answers]
 
 

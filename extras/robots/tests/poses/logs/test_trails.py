@@ -1,9 +1,7 @@
 """The readers of trails give each robot what the log states, in any form of the log."""
 
-import dataclasses
 import gzip
 import math
-import pickle
 import random
 import re
 from pathlib import Path
@@ -77,14 +75,6 @@ def test_a_replay_holds_nothing_from_the_future_or_from_before_its_start() -> No
     times = [[t and t.to_report().times.tolist() for t in step] for step in log.replay([1, 5], 3)]
     assert times == [[None, None], [[3000, 4000, 5000]] * 2]
     assert (log.list_ticks(4), log.list_ticks(5), log.list_ticks()) == ([4, 8, 10], [5, 10], [10])
-
-
-def test_a_log_that_was_pickled_without_the_later_fields_can_be_changed() -> None:
-    old = TrailLog(["r1"], [], ["a note"])
-    for name in ("doubts", "units", "unused", "guessed_columns"):
-        del vars(old)[name]
-    log = dataclasses.replace(pickle.loads(pickle.dumps(old)), step=2)
-    assert log == TrailLog(["r1"], [], ["a note"], step=2)
 
 
 def test_the_order_of_rows_changes_nothing() -> None:

@@ -44,7 +44,6 @@ FAR_POSE = RigidTransform.from_translation([0, 0, 1e6])
             lambda: fuse([Sightings({2: POINT}), None]),
             "of agent 0: a seen agent must be from 0 to 1",
         ),
-        (lambda: fuse(EVIDENCE["map"], arithmetic=2), "arithmetic must be 3 for a map"),
     ],
 )
 def test_bad_evidence_is_named_in_one_line(make, message):
