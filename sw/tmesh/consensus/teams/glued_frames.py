@@ -106,8 +106,8 @@ class GluedFrames:
             rejected={int(place): reason for place, reason in fields["rejected"].items()},
             operations=fields["operations"],
             host_operations=fields["host_operations"],
-            cut_teams=tuple(fields["cut_teams"]),
-            contested=tuple((first, second) for first, second in fields["contested"]),
+            cut_teams=tuple(fields.get("cut_teams", ())),  # a stored gluing of 0.9.0 lacks both
+            contested=tuple((first, second) for first, second in fields.get("contested", ())),
         )
 
     def __repr__(self) -> str:
