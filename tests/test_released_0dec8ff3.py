@@ -1,75 +1,52 @@
-"""The two promises of test_released.py for 0.9.0 (0dec8ff3), the first with overlapping teams.
+"""The stored data and results of 0.9.0 (0dec8ff3), the first with overlapping teams.
 
 tests/released/0dec8ff3/README.md describes the record.
 """
 
 import asyncio
 import csv
-import dataclasses
 import json
-import pickle
 from pathlib import Path
 
 import numpy as np
 import pytest
-from scipy.spatial.transform import Rotation
-from typer.testing import CliRunner
 
 import tmesh
-from tests.test_released import ROOT, ask_socket, enter_release, move_to_free_ports, run_nodes
-from tests.test_released_6b80fc9b import (
-    MIN_SHARE,
-    SMALL_ENGINE,
-    check_interface_and_bench,
-    check_pinned_frames,
-    export_module,
-    read_mesh,
-    run_tool,
+from tests.compat.checks.commands import check_keys, run_for_answer, run_to_json
+from tests.compat.checks.core import SMALL_ENGINE
+from tests.compat.checks.exports import check_interface_and_bench
+from tests.compat.checks.frames import MIN_SHARE, check_pinned_frames, read_mesh, to_rotations
+from tests.compat.checks.nodes import ask_socket, move_to_free_ports, read_archive, run_nodes
+from tests.compat.checks.records import (
+    GROWTH,
+    RELEASED,
+    check_stored_value,
+    enter_release,
+    read_record,
 )
-from tests.test_released_88a200c2 import GROWTH
-from tests.test_released_a4464efa import run_to_json
-from tests.test_released_b462a5ac import check_names, check_stored_value, run_program
-from tests.test_released_ba513708 import check_commands_and_scenarios
-from tests.test_released_c4705b8 import check_keys, read_archive
+from tests.compat.checks.values import (
+    check_run_certificates,
+    check_verified_frames,
+    list_certificates,
+    map_teams,
+)
 from tests.waiting import run_patiently
-from tmesh.cli import app
-from tmesh.consensus.finality import Certificate
-from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.consensus.teams.notice import build_head, decode_notice
 from tmesh.consensus.teams.rounds import TeamRound
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.node.members import Swarm
 
-RECORD = ROOT / "tests" / "released" / "0dec8ff3"
-SURFACE, EXPECTED, TRUTH, NOTICES, GLUED = (
-    json.loads((RECORD / f"{name}.json").read_bytes())
-    for name in ("surface", "expected", "truth", "notices", "glued")
-)
+RECORD = RELEASED / "0dec8ff3"
+EXPECTED, TRUTH, NOTICES, GLUED = read_record(RECORD, "expected", "truth", "notices", "glued")
+
+#: The other pins have the bits of a retired method, so only the truth judges those gluings.
+PINNED_GLUINGS = [call for call in EXPECTED["pinned glue"] if "testnet" in call or "two" in call]
 
 
 @pytest.fixture(autouse=True)
 def release(tmp_path, monkeypatch):
     enter_release(RECORD.name, tmp_path, monkeypatch)
-
-
-def to_rotations(quaternions):
-    return Rotation.from_quat(quaternions, scalar_first=True)
-
-
-def list_certificates(run):
-    return [path.read_bytes() for path in sorted(Path("certificates", run).glob("*.cert"))]
-
-
-def map_teams(genesis):
-    return {team.prefix: list(team.agents) for team in genesis.teams}
-
-
-def run_for_answer(arguments, status=0):
-    """Run a command with `--json`, and parse its standard output without the notes."""
-    result = CliRunner().invoke(app, f"{arguments} --json", catch_exceptions=False)
-    assert result.exit_code == status, result.output
-    return json.loads(result.stdout)
 
 
 def check_parts(parts, frames, truth, liars, released):
@@ -138,16 +115,7 @@ def call_glue(call):
     return tmesh.glue(files, f"certificates/{run}/genesis.cbor", **options).to_dict()
 
 
-# Programs
-
-
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names):
-    check_names(SURFACE[names])
-
-
-def test_released_commands_targets_and_scenario_values_remain():
-    check_commands_and_scenarios(SURFACE)
+# Results that stay
 
 
 @pytest.mark.parametrize("call", EXPECTED["find_frames"])
@@ -178,7 +146,7 @@ def test_files_of_links_keep_their_keys_parts_and_frames(arguments):
     frames = result["value"]
     if "resilience" in released:
         rows = [*csv.DictReader(Path("new.csv").read_text("utf-8").splitlines())]
-        check_keys("fuse", {"json": output, "csv": rows}, SURFACE)
+        check_keys("fuse", {"json": output, "csv": rows})
         assert [row["part"] for row in rows] == released["part in the CSV"]
         for key in "resilience", "parts", "withheld":
             assert result[key] == released[key]
@@ -215,10 +183,10 @@ def test_the_command_glue_keeps_its_keys_its_status_and_its_frames(arguments):
     glued = run_for_answer(f"glue {arguments}", released["status"])
     check_glued("testnet" if "testnet" in arguments else "teams", glued, released)
     if released["sections"]:
-        check_keys("glue", glued, SURFACE)
+        check_keys("glue", glued)
 
 
-@pytest.mark.parametrize("call", EXPECTED["pinned glue"])
+@pytest.mark.parametrize("call", PINNED_GLUINGS)
 def test_glued_frames_keep_their_bits(call):
     glued = call_glue(call) if call in EXPECTED["glue"] else run_for_answer(f"glue {call}")
     assert glued["digest"] == EXPECTED["pinned glue"][call]
@@ -229,21 +197,9 @@ def test_glued_frames_keep_their_bits(call):
 def test_released_scenarios_keep_their_keys_and_write_certificates_that_glue(run, scenario):
     result = run_to_json(f"run {scenario} --device model --certificates new")
     if run == "teams":
-        check_keys("run teams", result, SURFACE)
+        check_keys("run teams", result)
     check_glued(run, result["glued"], drop_sections(EXPECTED["glue"][run]))
     assert run_for_answer("glue new")["digest"] == result["glued"]["digest"]
-
-
-@pytest.mark.slow
-def test_the_released_python_program_glues_its_teams():
-    assert asyncio.run(run_program("teams.py")) == [EXPECTED["teams.py"]]
-
-
-@pytest.mark.slow
-def test_the_released_c_program_fills_the_packets_of_the_step():
-    export_module("step", EXPECTED["blocks"]["step"])
-    run_tool("gcc -std=c99 -Wall -Werror -Istep programs/step.c -o fill")
-    assert run_tool("./fill").split() == EXPECTED["step.c"]
 
 
 @pytest.mark.slow
@@ -260,37 +216,9 @@ def test_the_certificates_of_a_run_verify_under_its_genesis(run):
     check_run_certificates(run, EXPECTED["runs"][run])
 
 
-def check_run_certificates(run, released):
-    encoded = Path("certificates", run, "genesis.cbor").read_bytes()
-    genesis = Genesis.decode(encoded)
-    assert genesis.encoded == encoded
-    assert genesis.id.hex() == released["id"]
-    assert map_teams(genesis) == released["teams"]
-    for data, stored in zip(list_certificates(run), released["certificates"], strict=True):
-        certificate = Certificate.decode(data)
-        certificate.verify(genesis.keys)
-        assert certificate.encoded == data
-        assert certificate.slot.resource.decode() == stored["resource"]
-        assert certificate.backed == stored["backed"]
-        assert certificate.verdict.digest.hex() == stored["digest"]
-        assert list(certificate.value) == stored["agents"]
-        last_frame = certificate.value[stored["agents"][-1]]
-        assert last_frame.approx_equal(to_rotations(stored["last frame"]))
-
-
 @pytest.mark.parametrize("file", EXPECTED["tmesh verify"])
 def test_certificates_verify_across_a_change_of_members(file):
     check_verified_frames(file, EXPECTED["tmesh verify"][file])
-
-
-def check_verified_frames(file, record):
-    answer = run_for_answer(f"verify {file} --swarm swarm.json")
-    released = dict(record)
-    assert len(answer["warnings"]) == len(released.pop("warnings"))  # their words may change
-    for agent, quaternion in released["value"].items():
-        assert answer["value"][agent] == pytest.approx(quaternion)
-    assert answer["value"].keys() == released.pop("value").keys()
-    check_stored_value(answer, released)
 
 
 @pytest.mark.parametrize("name", NOTICES)
@@ -312,14 +240,6 @@ def check_stored_gluing(glued):
 
 def test_a_gluing_loads_whole_from_its_json():
     check_stored_gluing(GluedFrames.from_dict(GLUED))
-
-
-def test_pickled_results_load_with_all_fields():
-    found, glued = pickle.loads(Path("parts.pickle").read_bytes())
-    for result in found, glued:
-        assert [f.name for f in dataclasses.fields(result) if not hasattr(result, f.name)] == []
-    check_found("groups", found, EXPECTED["find_frames"]["groups, resilience=2"])
-    check_stored_gluing(glued)
 
 
 def test_each_swarm_file_has_both_geneses_and_the_present_teams():
@@ -375,8 +295,8 @@ def test_the_six_nodes_certify_and_glue_a_new_round():
                 ask_socket(folders[1], "certify_frames", kind="frames", evidence=sent, number=2),
                 *(node.certify_frames(tmesh.Frames(links[node.agent]), 2) for node in nodes[2:]),
             )
-            check_keys("socket node frames", printed, SURFACE)
-            check_keys("socket certify_frames", answered, SURFACE)
+            check_keys("socket node frames", printed)
+            check_keys("socket certify_frames", answered)
             for agent, result in enumerate([printed, answered, *(r.to_dict() for r in results)]):
                 teams = {prefix for prefix, team in EXPECTED["teams"].items() if agent in team}
                 assert result["certificates"].keys() == teams
@@ -388,9 +308,9 @@ def test_the_six_nodes_certify_and_glue_a_new_round():
                 await ask_socket(folders[1], "glue", number=2),
                 *[(await node.glue(2)).to_dict() for node in nodes[2:]],
             ]
-            check_keys("socket node glue", gluings[0], SURFACE)
-            check_keys("socket glue", gluings[1], SURFACE)
-            check_keys("socket status", await ask_socket(folders[0], "status"), SURFACE)
+            check_keys("socket node glue", gluings[0])
+            check_keys("socket glue", gluings[1])
+            check_keys("socket status", await ask_socket(folders[0], "status"))
             assert len({glued["digest"] for glued in gluings}) == 1
             check_glued("testnet", gluings[0], drop_sections(EXPECTED["node's glue"][0]))
 

@@ -1,4 +1,4 @@
-"""The two promises of test_released.py for 0.10.0 (3da3ad1d), the first with arithmetic 5.
+"""The stored data and results of 0.10.0 (3da3ad1d), the first with arithmetic 5.
 
 tests/released/3da3ad1d/README.md describes the record.
 """
@@ -6,9 +6,7 @@ tests/released/3da3ad1d/README.md describes the record.
 import asyncio
 import dataclasses
 import functools
-import hashlib
 import json
-import pickle
 from pathlib import Path
 
 import numpy as np
@@ -16,19 +14,19 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.modelled_board import ModelledBoard
-from tests.test_released import ROOT, enter_release, move_to_free_ports, run_nodes, run_tmesh
-from tests.test_released_0dec8ff3 import (
-    check_run_certificates,
-    check_verified_frames,
-    map_teams,
-    run_for_answer,
-    to_rotations,
+from tests.compat.checks.commands import run_for_answer, run_tmesh, run_to_json
+from tests.compat.checks.core import SMALL_ENGINE, to_words
+from tests.compat.checks.exports import check_interface_and_bench
+from tests.compat.checks.frames import to_rotations
+from tests.compat.checks.nodes import move_to_free_ports, run_nodes
+from tests.compat.checks.records import (
+    RELEASED,
+    enter_release,
+    hash_values,
+    read_record,
 )
-from tests.test_released_6b80fc9b import SMALL_ENGINE, check_interface_and_bench
-from tests.test_released_a4464efa import run_to_json
-from tests.test_released_b462a5ac import check_names, check_stored_value
-from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.compat.checks.values import check_run_certificates, check_verified_frames, map_teams
+from tests.sw.modelled_board import ModelledBoard
 from tests.waiting import run_patiently
 from tmesh.consensus.finality import Certificate
 from tmesh.core.config import core_config
@@ -40,11 +38,8 @@ from tmesh.fusion import collapse, encode_evidence
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
 
-RECORD = ROOT / "tests" / "released" / "3da3ad1d"
-SURFACE, EXPECTED, PINS, REQUESTS, PACKETS = (
-    json.loads((RECORD / f"{name}.json").read_bytes())
-    for name in ("surface", "expected", "pins", "requests", "packets")
-)
+RECORD = RELEASED / "3da3ad1d"
+EXPECTED, PINS, REQUESTS, PACKETS = read_record(RECORD, "expected", "pins", "requests", "packets")
 
 #: CI checks every seventh mesh, and `make long` the others.
 LONG_MESHES = [name for number, name in enumerate(PINS) if number % 7]
@@ -53,12 +48,6 @@ LONG_MESHES = [name for number, name in enumerate(PINS) if number % 7]
 @pytest.fixture
 def release(tmp_path, monkeypatch):
     enter_release(RECORD.name, tmp_path, monkeypatch)
-
-
-def hash_values(*values):
-    """Compute the record's H."""
-    text = json.dumps(values, separators=(",", ":"), default=lambda array: array.tolist())
-    return hashlib.sha256(text.encode()).hexdigest()[:12]
 
 
 @dataclasses.dataclass
@@ -93,13 +82,13 @@ def read_meshes():
     return meshes
 
 
-def pin_fusion(mesh, arithmetic):
-    fused = tmesh.fuse(mesh.list_evidence(), arithmetic=arithmetic)
+def pin_fusion(mesh):
+    fused = tmesh.fuse(mesh.list_evidence())
     findings = hash_values(sorted(fused.pruned), sorted(fused.withheld.items()), fused.backed)
     return [fused.verdict.digest.hex()[:16], findings]
 
 
-def pin_arrays(mesh, arithmetic, option=None):
+def pin_arrays(mesh, option=None):
     """Return the first two pins of `find_frames`. The third depends on SciPy's version."""
     values = {
         "weights": mesh.rows[:, 3],
@@ -110,7 +99,6 @@ def pin_arrays(mesh, arithmetic, option=None):
         mesh.rows[:, :2],
         mesh.rotations,
         tolerance_degrees=mesh.tolerance,
-        arithmetic=arithmetic,
         **({option: values[option]} if option else {}),
     )
     frames = [each.as_quat(scalar_first=True) for each in (found.frames, found.local_frames)]
@@ -138,20 +126,7 @@ def check_request(device, released):
     assert released["may fall back"] or device.fallbacks.total() == fallbacks
 
 
-def to_words(digits, link):
-    return np.frombuffer(bytes.fromhex(digits), "<u4").reshape(-1, link // 32)
-
-
-# Programs
-
-
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names):
-    check_names(SURFACE[names])
-
-
-def test_released_commands_and_scenario_values_remain():
-    check_commands_and_scenarios(SURFACE)
+# Results that stay
 
 
 @pytest.mark.long_cases(name=LONG_MESHES)
@@ -159,8 +134,9 @@ def test_released_commands_and_scenario_values_remain():
 def test_frames_keep_their_bits(name):
     for call, pins in PINS[name].items():
         function, arithmetic, *option = call.split()
-        compute_pins = pin_fusion if function == "fuse" else pin_arrays
-        assert compute_pins(read_meshes()[name], int(arithmetic), *option) == pins[:2], call
+        if arithmetic == "5":  # the present method
+            compute_pins = pin_fusion if function == "fuse" else pin_arrays
+            assert compute_pins(read_meshes()[name], *option) == pins[:2], call
 
 
 @pytest.mark.long_cases(device_name=["verilator"])
@@ -170,7 +146,7 @@ def test_a_nodes_collapse_and_released_requests_keep_their_bits(device_name):
         for name in EXPECTED["on engines"]:
             mesh = read_meshes()[name]
             reports = {i: encode_evidence(own, i) for i, own in enumerate(mesh.list_evidence())}
-            fused = collapse(reports, mesh.agents, (mesh.agents - 1) // 3, device, arithmetic=5)
+            fused = collapse(reports, mesh.agents, (mesh.agents - 1) // 3, device)
             assert fused.verdict.digest.hex()[:16] == PINS[name]["fuse 5"][0]
         for request in REQUESTS.values():
             check_request(device, request)
@@ -219,32 +195,22 @@ def test_a_file_of_links_keeps_its_digest(arguments, release):
 
 
 @pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
-def test_glued_frames_keep_their_bits_but_for_firm_overlaps(arguments, release):
-    """In each stored round, the release contested an overlap in which over f = 3 agents agree.
-
-    That was a fault (docs/older/upgrading.md). With `--release`, each bit must be the stored one.
+def test_stored_rounds_glue_and_contest_no_firm_overlap(arguments, release):
+    """The stored digests are those of a fault: the release contested overlaps in which over f = 3
+    agents agree. The record of 87078b20 pins the corrected gluing.
     """
-    corrected = run_for_answer(f"glue {arguments}")
-    released = run_for_answer(f"glue {arguments} --release 0.10")
-    check_stored_value(released, EXPECTED["tmesh glue"][arguments])
-
+    glued, released = run_for_answer(f"glue {arguments}"), EXPECTED["tmesh glue"][arguments]
     ties = [["team0/", "team2/"]] if "ring" in arguments else []  # two agents against two
-    assert (corrected["backed"], corrected["contested"]) == (True, ties)
+    assert (glued["backed"], glued["contested"]) == (released["backed"], ties)
     if "--resilience" not in arguments:
-        honest = np.setdiff1d(np.flatnonzero(np.equal(released["parts"], 0)), [8, 9])
-        assert not np.take(corrected["parts"], honest).any()
-        old, new = (
-            Rotation.from_quat(glued["local_frames"], scalar_first=True)[honest]
-            for glued in (released, corrected)
-        )
-        assert (old * old[0].inv()).approx_equal(new * new[0].inv(), 1, degrees=True).all()
+        assert not np.delete(glued["parts"], [8, 9]).any()  # the two turned agents
 
 
 def test_the_released_graph_gives_the_released_team(release):
     released = Swarm.load(Path("swarm.json")).genesis
     Path("swarm.json").unlink()
     cards = " ".join(map(str, sorted(Path("testnet").glob("*/member.json"))))
-    run_tmesh(f"genesis {cards} --links graph.json --arithmetic 5")
+    run_tmesh(f"genesis {cards} --links graph.json")
     genesis = Swarm.load(Path("swarm.json")).genesis
     assert map_teams(genesis) == map_teams(released)
     assert genesis.sections.arithmetic == 5
@@ -275,12 +241,6 @@ def test_the_certificates_of_a_run_verify_under_its_genesis(run, release):
 @pytest.mark.parametrize("file", EXPECTED["tmesh verify"])
 def test_the_certificates_of_nodes_verify(file, release):
     check_verified_frames(file, EXPECTED["tmesh verify"][file])
-
-
-def test_a_pickled_gluing_loads_with_all_fields():
-    glued = pickle.loads((RECORD / "glued.pickle").read_bytes())
-    assert [f.name for f in dataclasses.fields(glued) if not hasattr(glued, f.name)] == []
-    check_stored_value(glued.to_dict(), EXPECTED["tmesh glue"]["certificates/corridor"])
 
 
 @pytest.mark.parametrize("name", EXPECTED["journals"])

@@ -1,48 +1,41 @@
-"""The two promises of test_released.py for 0.12.0 (87078b20), the first with a ledger.
+"""The stored data and results of 0.12.0 (87078b20), the first with a ledger.
 
 tests/released/87078b20/README.md describes the record.
 """
 
 import asyncio
 import contextlib
-import inspect
 import json
 import shlex
-import socket
 import sqlite3
 from collections import Counter
 from pathlib import Path
-from urllib.request import ProxyHandler, build_opener
 
 import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.node.links import find_free_port
-from tests.test_released import ROOT, ask_socket, enter_release, move_to_free_ports, run_nodes
-from tests.test_released_0dec8ff3 import run_for_answer
-from tests.test_released_3da3ad1d import hash_values
-from tests.test_released_6b80fc9b import check_interface_and_bench
-from tests.test_released_9ef5dfa6 import MATRIX_SCALE, read_operand
-from tests.test_released_9ef5dfa6 import run_call as run_stored_call
-from tests.test_released_a4464efa import run_to_json
-from tests.test_released_b462a5ac import check_keys, check_names, check_stored_value
-from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.compat.checks.commands import check_keys, read_keys, run_for_answer, run_to_json
+from tests.compat.checks.core import hash_results, read_complex, read_operand, run_call
+from tests.compat.checks.exports import check_interface_and_bench
+from tests.compat.checks.nodes import ask_socket, move_to_free_ports, read_metric_names, run_nodes
+from tests.compat.checks.records import (
+    RELEASED,
+    check_nested,
+    check_stored_value,
+    enter_release,
+    hash_values,
+    read_record,
+)
 from tests.waiting import await_condition, run_patiently
-from tmesh.cli.genesis import genesis
 from tmesh.cli.main import main
-from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.members import Swarm
 from tmesh.node.storage import records
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
-from tmesh.payments.refusals import MayStillCommit
-from tmesh.simulation.payments.result import PaymentResult
 
-RECORD = ROOT / "tests" / "released" / "87078b20"
-SURFACE, EXPECTED, CALLS = (
-    json.loads((RECORD / f"{name}.json").read_bytes()) for name in ("surface", "expected", "calls")
-)
+RECORD = RELEASED / "87078b20"
+EXPECTED, CALLS = read_record(RECORD, "expected", "calls")
 
 SWARMS = "plain", "teams"
 NODES = [(swarm, name) for swarm in SWARMS for name in EXPECTED[swarm]["alone"]]
@@ -62,16 +55,16 @@ def core():
         yield engine
 
 
-def read_complex(name):
+def read_array(name):
     with np.load(RECORD / "matrices.npz") as archive:
-        return archive[name].astype(np.int64) @ [1, 1j] / MATRIX_SCALE
+        return read_complex(archive[name])
 
 
-def run_call(core, method, *stored):
+def call_core(core, method, *stored):
     if method == "weigh":
-        arguments = [read_operand(operand, read_complex) for operand in stored]
+        arguments = [read_operand(operand, read_array) for operand in stored]
         return core.evolve(*arguments, weight=True)
-    return run_stored_call(core, method, *stored, read_array=read_complex)
+    return run_call(core, method, *stored, read_array=read_array)
 
 
 def read_signed(name):
@@ -92,18 +85,6 @@ def build_transfer(stored):
 def to_plain(value):
     """Turn tuples into lists and bytes into digits, as the record has them."""
     return json.loads(json.dumps(value, default=bytes.hex))
-
-
-def check_nested(value, released):
-    """Check each released field, at any depth. Further fields are allowed."""
-    if isinstance(released, dict) and released:
-        for key, field in released.items():
-            check_nested(value[key], field)
-    elif isinstance(released, list):
-        for item, released_item in zip(value, released, strict=True):
-            check_nested(item, released_item)
-    else:
-        assert value == released
 
 
 @contextlib.asynccontextmanager
@@ -140,36 +121,26 @@ async def check_spent(node, name):
     assert refusal.value.cause == "spent-input"
 
 
-# Programs
+# Results that stay
 
 
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names):
-    check_names(SURFACE[names])
-
-
-def test_released_commands_examples_and_causes_remain():
-    check_commands_and_scenarios(SURFACE)
-    assert [path for path in SURFACE["examples"] if not (ROOT / path).is_file()] == []
+def test_refusals_keep_their_causes():
     assert set(EXPECTED["causes"]) <= set(Cause)
 
 
 @pytest.mark.parametrize("name", CALLS)
 def test_a_call_of_the_core_keeps_its_bits(name, core):
     call, pin = CALLS[name]
-    results = run_call(core, *call)
-    arrays = results if isinstance(results, tuple) else [results]
-    scaled = (np.rint(np.array([x.real, x.imag]) * MATRIX_SCALE).astype(int) for x in arrays)
-    assert hash_values(*scaled) == pin
+    assert hash_results(call_core(core, *call)) == pin
 
 
 @pytest.mark.parametrize("call", EXPECTED["refused calls"], ids=lambda call: call[0])
 def test_a_refused_call_is_still_refused(call, core):
     with pytest.raises(tmesh.InvalidInput):
-        run_call(core, *call)
+        call_core(core, *call)
 
 
-@pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
+@pytest.mark.parametrize("arguments", ["certificates/overlap", "certificates/corridor"])
 def test_glued_frames_keep_their_bits(arguments, release):
     glued = run_for_answer(f"glue {arguments}")
     glued["reasons"] = sorted(set(glued["reasons"]))
@@ -180,8 +151,8 @@ def test_glued_frames_keep_their_bits(arguments, release):
 def test_a_scenario_keeps_its_result_and_its_keys(file, release):
     run = run_to_json(f"run {file}")
     check_nested(run, EXPECTED["scenarios"][file])
-    if f"run {file}" in SURFACE["json"]:
-        check_keys(f"run {file}", run, SURFACE)
+    if f"run {file}" in read_keys():
+        check_keys(f"run {file}", run)
 
 
 @pytest.mark.long
@@ -224,7 +195,7 @@ def test_a_receipt_verifies_and_keeps_its_bytes(file, release):
     stored = Path(file).read_bytes()
     assert Receipt.decode(stored).encoded == stored
     answer = run_for_answer(f"verify {file} --swarm {swarm_file}")
-    check_keys("verify", answer, SURFACE)
+    check_keys("verify", answer)
     check_nested(answer, released | {"receipt": stored.hex()})
 
 
@@ -321,21 +292,7 @@ def test_a_migration_that_is_cut_off_leaves_the_old_file(release, monkeypatch):
 
 
 def test_a_node_serves_the_released_metrics(release):
-    folder = move_to_free_ports("plain")[0]
-    address = f"127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
-    settings = (folder / "node.toml").read_text(encoding="utf-8")
-    (folder / "node.toml").write_text(f'metrics = "{address}"\n{settings}', encoding="utf-8")
-
-    def read_names():
-        with build_opener(ProxyHandler({})).open(f"http://{address}/metrics") as page:
-            lines = page.read().decode().splitlines()
-        return {line.split()[0].partition("{")[0] for line in lines}
-
-    async def work():
-        async with run_nodes([folder]):
-            assert set(EXPECTED["metrics"]) <= await asyncio.to_thread(read_names)
-
-    run_patiently(work())
+    assert set(EXPECTED["metrics"]) <= read_metric_names(move_to_free_ports("plain")[0])
 
 
 def test_old_ids_pay_once_and_old_transfers_keep_their_fate(release):
@@ -392,43 +349,18 @@ def test_the_socket_and_the_commands_keep_their_keys_and_statuses(release, capsy
             watched = asyncio.create_task(ask_socket(folder, "ledger", watch={}))
             for name, arguments in calls.items():
                 reply = await ask_socket(folder, "ledger", **{name: arguments})
-                check_keys(f"socket {name}", reply, SURFACE)
-            check_keys("socket watch", await watched, SURFACE)
-            check_keys("socket status", await ask_socket(folder, "status"), SURFACE)
+                check_keys(f"socket {name}", reply)
+            check_keys("socket watch", await watched)
+            check_keys("socket status", await ask_socket(folder, "status"))
             refusal = await ask_socket(folder, "ledger", pay=order | {"amount": 10**6})
-            check_keys("socket refusal", refusal, SURFACE)
+            check_keys("socket refusal", refusal)
 
             for name, arguments in ("pay", "1 credit --to 1"), ("balance", ""):
                 status, answer = await run_command(f"{name} {folder} {arguments}")
                 assert status == 0
-                check_keys(f"ledger {name}", answer, SURFACE)
+                check_keys(f"ledger {name}", answer)
             status, answer = await run_command(f"submit {folder} transfers/rival.json")
             assert (status, answer["cause"]) == (1, "spent-input")
             assert nodes["0"].status()["ledger"]["teams"][""]["halted"] is None
 
     run_patiently(work())
-
-
-def test_a_ledger_client_still_calls_through_a_given_connector(tmp_path):
-    commands = []
-
-    def connect(command, arguments, timeout, on_sent, /):
-        commands.append((command, arguments, timeout))
-        on_sent()
-        if "issue" in arguments:
-            raise TimeoutError
-        yield {"ledger": {"key": "0a0b"}}
-
-    client = LedgerClient(tmp_path, 5.0, connect)
-    assert client.key == b"\x0a\x0b"
-    assert commands == [("status", {}, 5.0)]
-    with pytest.raises(MayStillCommit):
-        client.issue(1, "credit")
-
-
-def test_released_arguments_keep_their_places():
-    assert list(inspect.signature(genesis).parameters)[8:11] == ["links", "cell_size", "ledger"]
-    fields = "device seed settings roster requests skipped certificates is_at_rest seconds bytes"
-    fields += " liars captured forged operations host_operations cycles links partitions"
-    released = {name: name for name in fields.split()}
-    assert vars(PaymentResult(*released)).items() >= released.items()

@@ -1,4 +1,4 @@
-"""The two promises of test_released.py for 0.11.0 (9ef5dfa6), the first with transactions.
+"""The stored data and results of 0.11.0 (9ef5dfa6), the first with transactions.
 
 tests/released/9ef5dfa6/README.md describes the record.
 """
@@ -7,34 +7,24 @@ import asyncio
 import dataclasses
 import functools
 import json
-import pickle
-import socket
 from pathlib import Path
-from urllib.request import ProxyHandler, build_opener
 
 import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.node.links import find_free_port
-from tests.test_released import (
-    ROOT,
-    ask_socket,
+from tests.compat.checks.commands import check_keys, run_for_answer, run_tmesh, run_to_json
+from tests.compat.checks.core import SMALL_ENGINE, hash_results, read_complex, run_call, to_words
+from tests.compat.checks.exports import check_interface_and_bench
+from tests.compat.checks.nodes import ask_socket, move_to_free_ports, read_metric_names, run_nodes
+from tests.compat.checks.records import (
+    RELEASED,
+    check_stored_value,
     enter_release,
-    move_to_free_ports,
-    run_nodes,
-    run_tmesh,
+    hash_values,
+    read_record,
 )
-from tests.test_released_0dec8ff3 import (
-    check_run_certificates,
-    check_verified_frames,
-    run_for_answer,
-)
-from tests.test_released_3da3ad1d import hash_values, to_words
-from tests.test_released_6b80fc9b import SMALL_ENGINE, check_interface_and_bench
-from tests.test_released_a4464efa import run_to_json
-from tests.test_released_b462a5ac import check_keys, check_names, check_stored_value
-from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.compat.checks.values import check_run_certificates, check_verified_frames
 from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
@@ -49,15 +39,11 @@ from tmesh.core.tensor.golden import parallel_jacobi, sized_jacobi
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.node.storage import records
 
-RECORD = ROOT / "tests" / "released" / "9ef5dfa6"
-SURFACE, EXPECTED, VOTES, CALLS, PACKETS = (
-    json.loads((RECORD / f"{name}.json").read_bytes())
-    for name in ("surface", "expected", "votes", "calls", "packets")
-)
+RECORD = RELEASED / "9ef5dfa6"
+EXPECTED, VOTES, CALLS, PACKETS = read_record(RECORD, "expected", "votes", "calls", "packets")
 
-#: The record's integers for the belief or the entropy 1, and for a matrix's entry 1.
+#: The record's integer for the belief or the entropy 1.
 BELIEF_SCALE = 2**16
-MATRIX_SCALE = 2**20
 
 ENGINES = SMALL_ENGINE, "ecpix5-tensor"
 JOINT_CALLS = [
@@ -84,36 +70,13 @@ def read_matrices():
         return {name: array.astype(np.int64) for name, array in archive.items()}
 
 
-def read_complex(name):
-    return read_matrices()[name] @ [1, 1j] / MATRIX_SCALE
-
-
-def read_operand(stored, read_array):
-    match stored:
-        case [str(name), int(count)]:
-            return read_array(name)[:count]
-    return stored
-
-
-def read_gates(stored, read_array):
-    if isinstance(stored, int):
-        return tmesh.plan_interference(stored)
-    return [(read_array(name)[row], tuple(qubits)) for name, row, qubits in stored]
-
-
-def run_call(device, method, *stored, read_array=read_complex):
-    arguments = [read_operand(operand, read_array) for operand in stored]
-    if method in ("apply_gates", "evolve_hyperedges"):
-        arguments[0] = read_gates(stored[0], read_array)
-    return getattr(device, method)(*arguments)
+def read_array(name):
+    return read_complex(read_matrices()[name])
 
 
 def check_call(device, name):
     call, pin = CALLS[name]
-    results = run_call(device, *call)
-    arrays = results if isinstance(results, tuple) else [results]
-    scaled = (np.rint(np.array([x.real, x.imag]) * MATRIX_SCALE).astype(int) for x in arrays)
-    assert hash_values(*scaled) == pin, name
+    assert hash_results(run_call(device, *call, read_array=read_array)) == pin, name
 
 
 def to_transaction(stored):
@@ -175,16 +138,7 @@ class ReleasedBoard(EngineDevice):
         return reply
 
 
-# Programs
-
-
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names):
-    check_names(SURFACE[names])
-
-
-def test_released_commands_and_scenario_values_remain():
-    check_commands_and_scenarios(SURFACE)
+# Results that stay
 
 
 def test_reports_of_transactions_keep_their_bytes():
@@ -215,7 +169,7 @@ def test_a_call_keeps_its_bits(name, model):
 @pytest.mark.parametrize("call", EXPECTED["refused calls"], ids=lambda call: call[0])
 def test_a_refused_call_is_still_refused(call, model):
     with pytest.raises(tmesh.InvalidInput):
-        run_call(model, *call)
+        run_call(model, *call, read_array=read_array)
 
 
 @pytest.mark.long_cases(config=ENGINES[1:])
@@ -271,7 +225,7 @@ def test_glued_frames_keep_their_bits(arguments, release):
 
 def test_the_run_of_a_transaction_keeps_its_value_and_its_keys(release):
     run = run_to_json("run transaction --device model")
-    check_keys("run transaction", run, SURFACE)
+    check_keys("run transaction", run)
     certificate = SlotCertificate.decode(bytes.fromhex(run["answers"][0]["certificate"]))
     assert describe_value(certificate.verdict) == EXPECTED["run"]
 
@@ -329,15 +283,6 @@ def test_the_certificates_of_nodes_verify(file, release):
         check_stored_value(run_for_answer(f"verify {file} --swarm swarm.json"), released)
 
 
-def test_pickled_results_load_with_all_fields():
-    results = transaction, fused, spectrum = pickle.loads((RECORD / "results.pickle").read_bytes())
-    for result in results:
-        assert [f.name for f in dataclasses.fields(result) if not hasattr(result, f.name)] == []
-    assert transaction == tmesh.Transaction("pay", 0.75)
-    assert pin_vote(fused) == VOTES[EXPECTED["pickled"]]["pin"]
-    assert (spectrum.unconverged.tolist(), spectrum.saturated.tolist()) == ([True], [False])
-
-
 @pytest.mark.parametrize("name", EXPECTED["journals"])
 def test_a_journal_keeps_its_records(name, release):
     (path,) = Path("testnet", name).glob("*.journal")
@@ -370,20 +315,7 @@ def test_a_node_finds_its_certificates_in_its_own_files(name, release):
 
 
 def test_a_node_serves_the_released_metrics(release):
-    folder = move_to_free_ports()[0]
-    address = f"127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
-    settings = (folder / "node.toml").read_text(encoding="utf-8")
-    (folder / "node.toml").write_text(f'metrics = "{address}"\n{settings}', encoding="utf-8")
-
-    def read_names():
-        with build_opener(ProxyHandler({})).open(f"http://{address}/metrics") as page:
-            return {line.split()[0] for line in page.read().decode().splitlines()}
-
-    async def work():
-        async with run_nodes([folder]):
-            assert set(EXPECTED["metrics"]) <= await asyncio.to_thread(read_names)
-
-    run_patiently(work())
+    assert set(EXPECTED["metrics"]) <= read_metric_names(move_to_free_ports()[0])
 
 
 @pytest.mark.slow
@@ -401,11 +333,11 @@ def test_the_nodes_catch_up_use_their_stored_beliefs_and_certify_new_frames(rele
             answer = await ask_socket(
                 folders[0], "decide", resource="coin 9", kind="transaction", evidence=evidence
             )
-            check_keys("socket decide", answer, SURFACE)
+            check_keys("socket decide", answer)
             check_stored_value(answer, EXPECTED["believed"])
 
             old = await ask_socket(folders[0], "certify_frames", evidence=None, number=0)
-            check_keys("socket certify_frames", old, SURFACE)
+            check_keys("socket certify_frames", old)
             await asyncio.to_thread(run_tmesh, "node frames testnet --links links.csv --number 1")
             new = await alpha.final("frames", 1)
             assert new.verdict.encoded.hex() == stored["certificates/frames.cert"]["verdict"]

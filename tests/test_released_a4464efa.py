@@ -1,62 +1,38 @@
-"""The two promises of test_released.py for 0.5.0 (a4464efa), the first with tracking and anchors.
+"""The stored data and results of 0.5.0 (a4464efa), the first with tracking and anchors.
 
 tests/released/a4464efa/README.md describes the record.
 """
 
-import asyncio
 import functools
-import json
 import operator
-import time
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
-import numpy as np
 import pytest
 
 import tmesh
-from tests.test_released import (
-    ROOT,
-    ask_socket,
-    enter_release,
-    move_to_free_ports,
-    run_nodes,
-    run_tmesh,
-)
-from tests.test_released_13e1bd15 import (
-    check_capacity,
-    check_certificates,
+from tests.compat.checks.commands import check_keys, run_to_json
+from tests.compat.checks.core import check_capacity, check_relax
+from tests.compat.checks.nodes import ask_socket, check_stored_nodes, move_to_free_ports, run_nodes
+from tests.compat.checks.poses import (
     check_defaults,
-    check_encoded_value,
+    check_levels,
     check_map,
-    check_position,
-    check_relax,
-    check_scenario_lines,
+    check_socket_track,
+    collapse_reports,
     fuse_plain,
-    to_transform,
+    read_trails,
 )
-from tests.test_released_b462a5ac import (
-    check_names,
-    check_stored_nodes,
-    run_program,
-    select,
-    stream_evidence,
-    track,
-    verify,
-)
-from tests.test_released_c4705b8 import check_arguments_and_flags, check_keys
+from tests.compat.checks.records import RELEASED, enter_release, read_record, select
+from tests.compat.checks.values import check_certificates, check_value
 from tests.waiting import run_patiently
 from tmesh.consensus.streams import TickCertificate
-from tmesh.fusion import Value, collapse
+from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence
-from tmesh.poses.trails.messages.encoded_map import TrailMap
-from tmesh.simulation.poses.tracks import align_poses, split_errors
 
-RECORD = ROOT / "tests" / "released" / "a4464efa"
-SURFACE, EXPECTED, REPORTS, VALUES, CALIBRATION = (
-    json.loads((RECORD / f"{name}.json").read_bytes())
-    for name in ("surface", "expected", "reports", "values", "calibration")
+RECORD = RELEASED / "a4464efa"
+EXPECTED, REPORTS, VALUES, CALIBRATION = read_record(
+    RECORD, "expected", "reports", "values", "calibration"
 )
 TRUTH = EXPECTED["truth"]
 
@@ -71,37 +47,11 @@ def folders() -> list[Path]:
     return move_to_free_ports()
 
 
-def read_trails(world: str, end: float) -> list[Any]:
-    """Read each robot's trail up to the time `end`, in the form of the control socket."""
-    trails = json.loads(Path(f"evidence/{world}.json").read_bytes())
-    for trail in trails:
-        for key in trail.keys() & {"odometry", "ranges", "heights"}:
-            trail[key] = [row for row in trail[key] if row[0] <= end]
-    return trails
-
-
 def check_result(result: Any, truth: str, tracked: bool) -> None:
     flags = {"backed": True, "contested": False, "ambiguous": False, "reasons": {}}
     assert {key: result[key] for key in flags} == flags
     assert result["value"]["tracked"] == tracked
     check_map(result["value"], TRUTH[truth])
-
-
-def check_levels(value: TrailMap, truth: Any) -> tuple[Any, Any]:
-    """Check that the robots' levels cover their errors once the map fits the truth. Return both."""
-    robots = [*map(int, truth["poses"])]
-    assert value.protected == 1
-    true = [to_transform(pose) for pose in truth["poses"].values()]
-    ours, theirs = (
-        np.array([[*pose.translation, pose.rotation.as_euler("ZYX")[0]] for pose in poses])
-        for poses in ([value.poses[robot] for robot in robots], true)
-    )
-    errors = (ours if truth["anchored"] else align_poses(ours[None], theirs[None])[0]) - theirs
-    errors[:, 3] = np.angle(np.exp(1j * errors[:, 3]))
-    levels = np.array([value.protection[robot] for robot in robots])
-    assert (split_errors(errors) <= levels).all()
-    assert levels[:, 0].max() < truth.get("max level", 5)  # the robots are about that far apart
-    return levels, errors
 
 
 def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) -> None:
@@ -114,18 +64,10 @@ def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) 
         check_levels(fused.value, TRUTH[f"{world} {end}"])
 
 
-def run_to_json(arguments: str) -> Any:
-    """Run a command, check its picture if it draws one, and return its JSON."""
-    run_tmesh(f"{arguments} --json result.json")
-    if picture := arguments.partition("--picture ")[2]:
-        assert ElementTree.parse(picture.split()[0]).getroot().tag.endswith("svg")
-    return json.loads(Path("result.json").read_bytes())
-
-
 def check_yard(arguments: str) -> None:
     """Fuse the log of the yard, and compare its last map with the truth."""
     document, truth = run_to_json(f"fuse {arguments}"), TRUTH["yard"]
-    check_keys("fuse", document, SURFACE)
+    check_keys("fuse", document)
     last = document["results"][-1]
     assert select(last, EXPECTED["last result"]) == EXPECTED["last result"]
     if "numbered.csv" in arguments:  # this table calls the anchors 10 to 13
@@ -134,16 +76,7 @@ def check_yard(arguments: str) -> None:
     check_map(last["value"], truth)
 
 
-# Programs
-
-
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names: str) -> None:
-    check_names(SURFACE[names])
-
-
-def test_released_commands_take_their_arguments_and_flags_and_require_no_others() -> None:
-    check_arguments_and_flags(SURFACE["commands"])
+# Results that stay
 
 
 @pytest.mark.parametrize("name", EXPECTED["defaults"])
@@ -201,88 +134,27 @@ def test_posed_targets_are_agents_or_landmarks_as_the_flag_says() -> None:
 @pytest.mark.long
 def test_calibration_finds_the_scales_and_the_noise_of_the_released_log() -> None:
     document = run_to_json(f"fuse {EXPECTED['calibrate']['log']} --calibrate")
-    check_keys("fuse --calibrate", document, SURFACE)
+    check_keys("fuse --calibrate", document)
     for key, (least, most) in EXPECTED["calibrate"]["bounds"].items():
         estimate = functools.reduce(operator.getitem, key.split("."), document["calibration"])
         assert least <= estimate <= most, key
-
-
-@pytest.mark.parametrize("lines", SURFACE["scenario values"])
-def test_scenarios_take_each_released_value(lines: str) -> None:
-    check_scenario_lines(f"hertz = 1\n{lines}")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("arguments", EXPECTED["runs"], ids=lambda words: words.split()[0])
 def test_released_missions_give_their_released_results(arguments: str) -> None:
     result, released = run_to_json(f"run {arguments}"), EXPECTED["runs"][arguments]
-    check_keys("run of a mission", result, SURFACE)
+    check_keys("run of a mission", result)
     assert select(result, released["figures"]) == released["figures"]
     assert result["logbook"]["published"] >= released["least published"]
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("command", EXPECTED["programs"], ids=lambda words: words.split()[0])
-def test_released_programs_print_their_released_results(command: str) -> None:
-    (result,), released = asyncio.run(run_program(command)), dict(EXPECTED["programs"][command])
-    check_position(result.pop("position"), released.pop("position"))
-    assert result == released
-
-
-@pytest.mark.slow
-def test_the_released_client_streams_and_records_its_trail(folders: list[Path]) -> None:
-    """The trails end before the formation, in which a new stream would find no poses."""
-    trails = read_trails("mission", 1029)
-    Path("evidence/mission.json").write_text(json.dumps(trails), encoding="utf-8")
-
-    async def work() -> list[Any]:
-        async with run_nodes(folders), stream_evidence(folders, "trail", trails, hertz=2):
-            return await run_program(f"client_stream.py {folders[0]} new.ticks")
-
-    (result,) = run_patiently(work())
-    observer, _, other, _ = TRUTH["mission 1029"]["poses"].values()
-    check_position(result["position"], to_transform(observer).inv().apply(other[:3]))
-    assert result["shape"] == [4, 4]
-    assert result["number"] > EXPECTED["bounds"]["0"]["where"]
-    assert result["number"] in [tick["number"] for tick in verify("new.ticks")]
-
-
 @pytest.mark.slow
 def test_the_socket_tracks_under_its_released_keys(folders: list[Path]) -> None:
-    check_socket_track(folders, SURFACE, TRUTH["mission 1029"])
-
-
-def check_socket_track(folders: list[Path], surface: Any, truth: Any) -> None:
-    """Stream the start of the mission, and check the keys and the map of both stages of a tick."""
-    trails = read_trails("mission", 1029)
-    update = {"kind": "trail", "evidence": trails[0], "time": time.time()}
-
-    async def work() -> None:
-        async with (
-            run_nodes(folders),
-            stream_evidence(folders, "trail", trails, hertz=2),
-            track(folders[0], update, resource="where", hertz=2, max_age=60) as lines,
-        ):
-            missing = {"estimate", "final"}
-            while missing:
-                line = await anext(lines)
-                # A tick may be dropped, or close before every robot has opened it.
-                if line.get("backed") and len(line["value"]["corrections"]) == len(trails):
-                    stage = "final" if line["final"] else "estimate"
-                    check_keys(f"socket track, {stage}", line, surface)
-                    check_map(line["value"], truth)
-                    missing.discard(stage)
-
-    run_patiently(work())
+    check_socket_track(folders, TRUTH["mission 1029"])
 
 
 # Stored data
-
-
-def collapse_reports(stored: list[str], checkpoint: bytes | None) -> tmesh.Fused:
-    reports = dict(enumerate(map(bytes.fromhex, stored)))
-    with tmesh.open_device("model") as device:
-        return collapse(reports, len(reports), 1, device, checkpoint=checkpoint)
 
 
 @pytest.mark.parametrize("world", EXPECTED["times"])
@@ -314,15 +186,6 @@ def test_released_checkpoints_and_reports_continue_a_track_together() -> None:
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name: str) -> None:
     check_value(dict(VALUES[name]))
-
-
-def check_value(released: dict[str, Any]) -> None:
-    value = Value.decode(bytes.fromhex(released["encoded"]))
-    assert value.checkpoint.hex() == released.pop("checkpoint")
-    for pair, covariance in released.pop("relative covariances").items():
-        decoded = value.result.relative_covariance(*map(int, pair.split()))
-        np.testing.assert_allclose(decoded, covariance, rtol=1e-9, atol=1e-15)
-    check_encoded_value(released)
 
 
 def test_the_released_calibration_still_fits_its_log() -> None:

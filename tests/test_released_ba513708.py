@@ -1,38 +1,23 @@
-"""The two promises of test_released.py for 0.7.0 (ba513708), the first with the tensor engine.
+"""The stored data and results of 0.7.0 (ba513708), the first with the tensor engine.
 
 tests/released/ba513708/README.md describes the record.
 """
 
-import asyncio
 import json
-import re
-import tomllib
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 import tmesh
-from tests.test_released import (
-    ROOT,
-    check_make_targets,
-    enter_release,
-    move_to_free_ports,
-    run_tmesh,
-)
-from tests.test_released_13e1bd15 import check_certificates
-from tests.test_released_88a200c2 import (
-    call_matrices,
-    check_export,
-    check_frames,
-    check_gossip_certificate,
-    check_tracked_value,
-    follow_track,
-    read_frames,
-)
-from tests.test_released_a4464efa import run_to_json
-from tests.test_released_b462a5ac import check_names, check_stored_nodes, run_program
-from tests.test_released_c4705b8 import check_arguments_and_flags, check_keys
+from tests.compat.checks.commands import check_keys, run_tmesh, run_to_json
+from tests.compat.checks.core import call_matrices
+from tests.compat.checks.exports import check_export
+from tests.compat.checks.frames import check_frames, read_frames
+from tests.compat.checks.nodes import check_stored_nodes, move_to_free_ports
+from tests.compat.checks.poses import follow_track
+from tests.compat.checks.records import RELEASED, enter_release, read_record
+from tests.compat.checks.values import check_certificates, check_gossip_certificate, check_meaning
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
@@ -40,11 +25,8 @@ from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import Value
 
-RECORD = ROOT / "tests" / "released" / "ba513708"
-SURFACE, EXPECTED, VALUES, ENGINES = (
-    json.loads((RECORD / f"{name}.json").read_bytes())
-    for name in ("surface", "expected", "values", "packets")
-)
+RECORD = RELEASED / "ba513708"
+EXPECTED, VALUES, ENGINES = read_record(RECORD, "expected", "values", "packets")
 
 
 @pytest.fixture(autouse=True)
@@ -52,27 +34,7 @@ def release(tmp_path, monkeypatch):
     enter_release(RECORD.name, tmp_path, monkeypatch)
 
 
-# Programs
-
-
-@pytest.mark.parametrize("names", ["documented names", "exported names"])
-def test_released_names_take_their_released_arguments(names):
-    check_names(SURFACE[names])
-
-
-def test_released_commands_targets_and_scenario_values_remain():
-    check_commands_and_scenarios(SURFACE)
-
-
-def check_commands_and_scenarios(surface):
-    check_arguments_and_flags(surface["commands"])
-    check_make_targets(surface["make"])
-    for command, choices in surface["listed in the help"].items():
-        text = re.sub(r"-\s+", "-", run_tmesh(f"{command.removeprefix('tmesh')} --help"))
-        assert [word for word in choices if word not in text] == []
-    for line in surface["scenario values"]:
-        text = f'agents = 8\nquestion.kind = "frames"\n{line}'
-        assert tmesh.Scenario(**tomllib.loads(text)).agents == 8
+# Results that stay
 
 
 @pytest.mark.parametrize("name", EXPECTED["frames"])
@@ -81,16 +43,10 @@ def test_frames_prune_the_false_links_and_fit_the_truth(name):
         check_frames(name, EXPECTED["frames"][name], **options)
 
 
-@pytest.mark.parametrize("name", EXPECTED["pinned frames"])
-def test_frames_of_small_meshes_keep_their_bits(name):
-    fused = tmesh.fuse(read_frames(name)[0], arithmetic=4)
-    assert fused.verdict.digest.hex() == EXPECTED["pinned frames"][name]
-
-
 @pytest.mark.parametrize("arguments", EXPECTED["files"])
 def test_tables_of_frames_keep_their_keys_and_their_verdicts(arguments):
     name, output = EXPECTED["files"][arguments], run_to_json(f"fuse {arguments}")
-    check_keys("fuse", output, SURFACE)
+    check_keys("fuse", output)
     (result,), (_, world) = output["results"], read_frames(name)
     assert (result["backed"], result["contested"]) == (True, True)
     assert len(result["value"]) == len(world["truth"])
@@ -99,20 +55,12 @@ def test_tables_of_frames_keep_their_keys_and_their_verdicts(arguments):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("arguments", EXPECTED["runs"])
-def test_the_gossip_keeps_its_keys_and_its_digest(arguments):
+def test_the_gossip_keeps_its_keys_and_is_backed(arguments):
     run_tmesh(f"run {arguments} --json run.json")
     result = json.loads(Path("run.json").read_bytes())
-    check_keys("run gossip", result, SURFACE)
+    check_keys("run gossip", result)
     verdict = SlotCertificate.decode(bytes.fromhex(result["answers"][0]["certificate"])).verdict
     assert verdict.backed
-    if "--set" not in arguments:
-        assert verdict.digest.hex() == EXPECTED["digest of the run"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("command", EXPECTED["programs"])
-def test_released_programs_print_their_released_results(command):
-    assert asyncio.run(run_program(command)) == [EXPECTED["programs"][command]]
 
 
 @pytest.mark.slow_cases(name=["verilator"])
@@ -174,25 +122,12 @@ def test_released_checkpoints_continue_their_tracks_under_their_names(file):
     world, name, *times = EXPECTED["checkpoints"][file]
     verdict = Value.decode(bytes.fromhex(VALUES[world]["encoded"]))
     previous = tmesh.Fused(verdict, 5, {}, checkpoint=Path(file).read_bytes())
-    assert follow_track(world, times, previous, EXPECTED["truth"]) == {name}
+    assert follow_track(world, times, EXPECTED["truth"], previous) == {name}
 
 
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name):
     check_meaning(VALUES[name])
-
-
-def check_meaning(released):
-    if released["kind"] == "trail":
-        check_tracked_value(released | {"relative covariances": {}})
-        return
-    value = Value.decode(bytes.fromhex(released["encoded"]))
-    assert value.digest.hex() == released["digest"]
-    for flag in "backed", "contested", "ambiguous":
-        assert getattr(value, flag) == released[flag]
-    assert list(value.result or ()) == [agent for agent, *_ in released["frames"]]
-    for agent, *quaternion in released["frames"]:
-        assert abs(value.result[agent].as_quat(scalar_first=True) @ quaternion) == pytest.approx(1)
 
 
 def test_released_certificates_and_recordings_verify_whole():

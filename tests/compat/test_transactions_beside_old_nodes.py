@@ -1,19 +1,23 @@
-"""A node of 0.10.0 cannot read transactions, but keeps all its other decisions."""
+"""Nodes of the last release catch up on transactions, and decide them beside new nodes."""
 
 import asyncio
 import contextlib
 import subprocess
-import sys
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
 import tmesh
-from tests.compat.beside.compare import ROOT, build_environment, has_release, unpack_release
+from tests.compat.beside.compare import (
+    LAST_RELEASE,
+    ROOT,
+    has_release,
+)
+from tests.compat.checks.nodes import run_nodes
+from tests.compat.checks.releases import run_release
 from tests.ports import find_free_ports
 from tests.sw.node.swarms import decide_all
-from tests.test_released import run_nodes
 from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.finality import ValueCertificate
 from tmesh.consensus.finality.slot import Slot
@@ -23,17 +27,20 @@ from tmesh.node import testnet
 from tmesh.node.catch_up import WANTED, CatchUp
 from tmesh.node.storage.archive import Archive
 
-RELEASE = "3da3ad1d"
+#: The last release that cannot read transactions. It must still get all other certificates.
+NO_TRANSACTIONS = "3da3ad1d"
 PAYMENT = tmesh.Transaction("pay", 0.7)
 
-pytestmark = pytest.mark.skipif(not has_release(RELEASE), reason="the history is missing")
+pytestmark = pytest.mark.skipif(not has_release(NO_TRANSACTIONS), reason="the history is missing")
 
 
-def load_old_catch_up():
-    """Return the release's class. Like its node, it lacks the kind, and drops bad messages."""
-    path = f"{RELEASE}:sw/tmesh/node/catch_up.py"
+def load_catch_up(release):
+    """Return a release's class. Like its node, it may lack the kind, and drop bad messages."""
+    path = f"{release}:sw/tmesh/node/catch_up.py"
     names = {"__name__": "released_catch_up"}
     exec(subprocess.check_output(["git", "show", path], cwd=ROOT), names)
+    if release != NO_TRANSACTIONS:
+        return names["CatchUp"]
 
     class OldCatchUp(names["CatchUp"]):
         def receive(self, message):
@@ -44,8 +51,8 @@ def load_old_catch_up():
     return OldCatchUp
 
 
-@pytest.mark.parametrize("is_old", [True, False])
-def test_more_transactions_than_a_request_holds_block_no_catch_up(is_old, tmp_path):
+@pytest.mark.parametrize("release", [NO_TRANSACTIONS, LAST_RELEASE, None])
+def test_more_transactions_than_a_request_holds_block_no_catch_up(release, tmp_path):
     verdicts = [tmesh.fuse([evidence]).verdict for evidence in ("east", PAYMENT)]
     slots = [Slot("coin", number) for number in range(2 * WANTED + 200)]
     with (
@@ -57,27 +64,15 @@ def test_more_transactions_than_a_request_holds_block_no_catch_up(is_old, tmp_pa
             proof = {"deciders": (1, 0), "signers": 1, "signatures": bytes(64)}
             full.add(ValueCertificate(slot=slot, verdict=verdict, **proof))
         full.write()
-        asker = (load_old_catch_up() if is_old else CatchUp)(empty, empty.add)
+        asker = (load_catch_up(release) if release else CatchUp)(empty, empty.add)
         sides = CatchUp(full, full.add), asker
         mail = [(0, asker.open())]
         while mail:
             to, message = mail.pop(0)
             mail += [(1 - to, answer) for answer in sides[to].receive(message) if answer]
-        assert set(empty) == {slot.id for slot in (slots[::2] if is_old else slots)}
-
-
-@contextlib.asynccontextmanager
-async def run_release(folder, release=RELEASE):
-    """Run a release's node, or for None this tree's. Yield a client once it answers."""
-    tree = ROOT if release is None else unpack_release(release)
-    command = [sys.executable, "-m", "tmesh", "node", "start", folder]
-    with subprocess.Popen(command, env=build_environment(tree)) as process:
-        try:
-            await await_condition(lambda: (folder / "control.sock").exists() or process.poll())
-            yield tmesh.Client(folder)
-            assert process.poll() is None
-        finally:
-            process.terminate()
+        assert set(empty) == {
+            slot.id for slot in (slots[::2] if release == NO_TRANSACTIONS else slots)
+        }
 
 
 @pytest.mark.long
@@ -95,12 +90,10 @@ def test_a_running_old_node_catches_up_and_completes_a_quorum(tmp_path, monkeypa
             await decide_many(nodes, PAYMENT, range(10))
             await decide_many(nodes, "east", range(10, 20))
             async with run_release(old_folder) as old:
-                with pytest.raises(tmesh.InvalidInput, match="kind"):
-                    old.decide("coin", PAYMENT)
-                await await_condition(lambda: old.status()["certificates"] == 10)
+                await await_condition(lambda: old.status()["certificates"] == 20)
                 await decide_many(nodes, PAYMENT, range(20, 30 + QUOTA))
                 await third.aclose()
-                for number, evidence in enumerate(["west", tmesh.Point([1]), tmesh.Point([2])]):
+                for number, evidence in enumerate(["west", tmesh.Point([1]), PAYMENT]):
                     own, others = await asyncio.gather(
                         asyncio.to_thread(old.decide, "pad", evidence, number),
                         decide_all(nodes[:2], "pad", evidence, number),
