@@ -43,6 +43,7 @@ def load_instance_class():
     for name in MODULES:
         path = f"{RELEASE}:sw/{PACKAGE.replace('.', '/')}/{name}.py"
         source = subprocess.check_output(["git", "show", path], cwd=ROOT, text=True)
+        source = source.replace("    WHOLE_BYTES,\n", "")  # unused where proposals list hashes
         for other in MODULES:
             source = source.replace(f"from {PACKAGE}.{other} ", f"from released_{other} ")
         module = sys.modules[f"released_{name}"] = types.ModuleType(f"released_{name}")
