@@ -1,11 +1,13 @@
 """A folder of *rounds* migrates without a vote, and no slot gets a second value by that."""
 
 import asyncio
+import contextlib
 import hashlib
 import itertools
 import json
 import os
 import shutil
+import sqlite3
 from pathlib import Path
 
 import cbor2
@@ -151,6 +153,32 @@ async def test_a_false_seal_counts_for_nothing_and_stalls_nobody(folders, signer
         assert all(node.status()["awaits_seals"] for node in nodes)
         async with running(folders[2:3]):
             assert [result.label for result in await calls] == ["east", "east"]
+
+
+@pytest.mark.parametrize("place", [0, 30, -1], ids=["head", "slot", "signature"])
+@simulated
+async def test_a_member_with_a_damaged_certificate_seals_only_with_a_copy(folders, signers, place):
+    """Member 3 lies by a seal without the certificate, while the other holder is off."""
+    old = certify([signers[0], signers[1], signers[3]], b"pad", LABELS, 0)
+    for folder in folders[:2]:
+        write_archive(folder, old)
+    damaged = bytearray(old.encoded)
+    damaged[place] ^= 1
+    with contextlib.closing(sqlite3.connect(Home(folders[0]).archive)) as file, file:
+        file.execute("UPDATE certificates SET bytes = ?", (damaged,))
+    async with running([folders[0], *folders[2:]]) as nodes:
+        calls = asyncio.ensure_future(decide_all(nodes, "pad", WEST))
+        await asyncio.sleep(20)
+        assert not calls.done()
+        async with running(folders[1:2]):
+            assert {result.label for result in await calls} == {"east"}
+            await asyncio.sleep(5)
+    assert list(folders[0].glob("seals/*/all-0.seal"))
+
+
+def test_an_archive_that_a_kill_left_empty_bars_nothing(folders):
+    Home(folders[0]).archive.touch()
+    assert migrate_folder(Home(folders[0])).swarm.is_migrated
 
 
 def test_an_approval_without_a_lock_is_withdrawn_by_deleting_it(folders):

@@ -136,6 +136,20 @@ def test_only_the_new_and_valid_certificates_of_earlier_archives_are_imported(pa
         assert (archive.write(), missing.exists()) == ([THIRD.slot.id], False)
 
 
+def test_a_damaged_row_of_an_earlier_archive_is_missed_until_a_copy_arrives(path, tmp_path, caplog):
+    earlier = tmp_path / "earlier"
+    write_rows(earlier, (FIRST.slot.id, FIRST.encoded[:-1]))
+    for _ in range(2):
+        with opened(path) as archive:
+            archive.import_archives([earlier])
+            assert archive.is_whole == (FIRST.slot.id in archive)
+            archive.add(FIRST)
+            archive.write()
+            assert archive.is_whole
+    (message,) = caplog.messages
+    assert f"{earlier}: the certificate {FIRST.slot.id.hex()} is damaged" in message
+
+
 def test_a_write_never_waits_for_another_programs_lock(path, caplog):
     with opened(path) as archive, contextlib.closing(sqlite3.connect(path)) as other:
         other.execute("BEGIN EXCLUSIVE")
