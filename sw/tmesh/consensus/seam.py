@@ -6,8 +6,6 @@ order. This module has the effects that all agents share.
 """
 
 import dataclasses
-from collections.abc import Sequence
-from typing import Any, Protocol
 
 #: The id of a decision or slot, and a number that only the agent interprets.
 Timer = tuple[bytes, int]
@@ -51,26 +49,3 @@ class Persist:
     """
 
     record: bytes
-
-
-class Machine(Protocol):
-    """The methods by which a node or the simulator drives an agent.
-
-    Each returns effects: requests, such as to send bytes or set a timer, for the caller to carry
-    out.
-    """
-
-    def start(self) -> Sequence[object]:
-        """Start the agent, and resume any unfinished decisions recorded in its journal."""
-
-    def receive(self, message: bytes, source: int) -> Sequence[object]:
-        """Handle a message from the neighbour `source`."""
-
-    def expire(self, timer: Timer) -> Sequence[object]:
-        """Handle a timer that has run out."""
-
-    def computed(self, token: bytes, result: Any, /) -> Sequence[object]:
-        """Handle the `result` of a computation that the agent asked its host to run on the device.
-
-        `token` is the id that the agent gave to that request.
-        """

@@ -4,11 +4,8 @@
 
     TMeshError
     ├── InvalidInput (ValueError)       an argument, file or received bytes break a rule
-    │   ├── InvalidEvent                a malformed or invalid record in `tmesh_legacy.ledger`
-    │   │   └── InvalidSignature
     │   ├── InvalidMessage              a malformed message between agents that sync records
     │   ├── InvalidCertificate          a certificate that proves nothing
-    │   ├── InvalidProof                a fraud proof that shows no fault
     │   ├── UnknownVersion              stored data in a format that this release does not know
     │   └── CorruptJournal              damage to a journal that no interrupted write explains
     ├── FileError (OSError)             a result, journal or cache that cannot be read or written
@@ -39,14 +36,6 @@ class InvalidInput(TMeshError, ValueError):
     """
 
 
-class InvalidEvent(InvalidInput):
-    """An event, a signed record in `ledger`, is malformed, badly signed or breaks a rule."""
-
-
-class InvalidSignature(InvalidEvent):
-    """A record in `ledger` lacks the valid signature of its author or of a co-signer."""
-
-
 class InvalidMessage(InvalidInput):
     """A malformed or non-canonical message in a set reconciliation.
 
@@ -56,10 +45,6 @@ class InvalidMessage(InvalidInput):
 
 class InvalidCertificate(InvalidInput):
     """A certificate that is malformed, or lacks the valid signatures of a quorum."""
-
-
-class InvalidProof(InvalidInput):
-    """A fraud proof that does not show any misbehaviour by the agent that it accuses."""
 
 
 class UnknownVersion(InvalidInput):

@@ -1,4 +1,4 @@
-"""The page of a run of *sections*: one HTML file that needs neither network nor scripts."""
+"""The page of a run: one HTML file that needs neither network nor scripts."""
 
 import base64
 from collections.abc import Iterable, Sequence

@@ -1,4 +1,4 @@
-"""What `tmesh run` shows of a run of *sections*."""
+"""What `tmesh run` shows of a run."""
 
 from collections.abc import Mapping
 from pathlib import Path

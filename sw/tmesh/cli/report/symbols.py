@@ -1,4 +1,4 @@
-"""The colours and symbols in the pictures of a run of *sections*."""
+"""The colours and symbols in the pictures of a run."""
 
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -53,7 +53,7 @@ class Instance:
         self._timed_epoch = self._judged_epoch = 0
         self._collapsing: dict[bytes, list[Callable[[Value], None]]] = {}
         self._last_collapse: dict[bytes, Value] = {}
-        #: By epoch: the decoded proposal. It may have a megabyte, and each message can need it.
+        #: By epoch: the decoded proposal. Each message can need it.
         self._proposals: dict[int, Proposal] = {}
         #: The digests of the values that the agent derived from a section with its own opening.
         self._own_digests: set[bytes] = set()
@@ -284,7 +284,7 @@ class Instance:
             scope.call_later(seconds / 3, partial(self._propose, epoch))
 
     def _propose(self, epoch: int) -> None:
-        # Proposals are too large to journal, so the agent may have signed one before it resumed.
+        # Proposals are not journalled, so the agent may have signed one before it resumed.
         if self._resumed_epoch < epoch == self.ballot.state.epoch:
             proposal = self.ballot.best or Listing.of_section(self.section.items)
             body = encode_proposal(proposal)

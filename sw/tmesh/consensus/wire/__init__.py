@@ -1,4 +1,4 @@
-"""Keys, signatures, encodings and set reconciliation: the bytes that both protocols share."""
+"""Keys, signatures, encodings and set reconciliation: the protocol's bytes."""
 
 from typing import TYPE_CHECKING
 
