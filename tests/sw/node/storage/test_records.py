@@ -17,13 +17,8 @@ from tmesh.support.errors import InvalidInput
 
 A, B = b"A" * 32, b"B" * 32
 
-#: Records of 40 bytes: type, slot id and body. The last is a fraud proof of *rounds*.
-A1, B1, A2, PROOF = (
-    b"\x12" + A + b"first 1",
-    b"\x12" + B + b"other 1",
-    b"\x13" + A + b"later 2",
-    b"\4" + A,
-)
+#: Records of 40 bytes: type, slot id and body.
+A1, B1, A2 = b"\x12" + A + b"first 1", b"\x12" + B + b"other 1", b"\x13" + A + b"later 2"
 
 
 class Log:
@@ -61,11 +56,9 @@ def test_an_entry_leaves_nine_bytes_for_each_header(monkeypatch, largest, sizes)
     assert log.read_batches() == [[A1] * size for size in sizes]
 
 
-@pytest.mark.parametrize(
-    ("final", "left", "rewrites"), [((), [A1, A2, B1, PROOF], 0), ({A}, [B1, PROOF], 1)]
-)
-def test_a_start_drops_the_records_of_final_slots_but_no_fraud_proof(final, left, rewrites):
-    log = Log([cbor2.dumps([A1, B1]), cbor2.dumps([PROOF, A2])])
+@pytest.mark.parametrize(("final", "left", "rewrites"), [((), [A1, A2, B1], 0), ({A}, [B1], 1)])
+def test_a_start_drops_the_records_of_final_slots(final, left, rewrites):
+    log = Log([cbor2.dumps([A1, B1]), cbor2.dumps([A2])])
     assert list(Records(log, final)) == left
     assert (log.rewrites, log.records) == (rewrites, [])
     assert sorted(record for batch in log.read_batches() for record in batch) == sorted(left)
