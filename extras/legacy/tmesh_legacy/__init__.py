@@ -1,1 +1,0 @@
-"""The older engines: their gateware, models and drivers. See docs/older/designs.md."""

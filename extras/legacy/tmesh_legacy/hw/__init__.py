@@ -1,1 +1,0 @@
-"""The units that only the configurations of earlier releases use."""

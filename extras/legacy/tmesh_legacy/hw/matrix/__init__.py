@@ -1,1 +1,0 @@
-"""The standalone blocks on whole matrices, which those of the tensor engine replace."""

@@ -1,1 +1,0 @@
-"""Test inputs and benchmarks for the units of `tmesh_legacy.hw`."""

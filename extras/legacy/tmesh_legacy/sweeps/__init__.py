@@ -1,1 +1,0 @@
-"""The client and the integer model of the older sweep unit, `tmesh_legacy.hw.sweeps`."""
