@@ -92,7 +92,7 @@ class TensorJacobi(wiring.Component):
     def model(self, matrices: IntArray, vectors: bool) -> jacobi.Spectrum:
         """Return the results for packed `matrices` (..., 4) or (..., 16)."""
         x, _ = saturate(unpack_hermitian(matrices), WIDTH)  # only the unread triangle can clip
-        return jacobi.eigh(x, FRACTION, vectors=vectors, arithmetic=2)
+        return jacobi.eigh(x, FRACTION, vectors=vectors)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

@@ -12,7 +12,7 @@ from cocotb.task import bridge
 
 import tmesh
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.link import DatagramDevice
+from tmesh.core.devices.link import DatagramConnection
 from tmesh_sim.benches.ethernet_host import EthernetHost
 from tmesh_sim.small_swarms import (
     choose_evidence,
@@ -30,7 +30,7 @@ async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> Non
 
     def fuse_on_the_board() -> tmesh.Fused:
         draw = host.rng.randrange
-        with DatagramDevice(
+        with DatagramConnection(
             "pins", lambda: host, config, 2e-3, 5e-4, lambda: host.now, draw
         ) as dev:
             return fuse_beside_model(evidence, dev)
