@@ -72,7 +72,7 @@ class FileError(TMeshError, OSError):
 
 
 class NotSupported(TMeshError, RuntimeError):
-    """The configuration or installation lacks the block or package that a call needs."""
+    """A core lacks the unit or the room for a call, or the installation lacks a package."""
 
 
 class ToleranceExceeded(NotSupported):

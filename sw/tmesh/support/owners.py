@@ -1,21 +1,20 @@
-"""The owner of each package. The trunk runs with the packages of the other two deleted."""
+"""The owner of each package. The trunk runs with those of the application deleted."""
 
 import importlib.util
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Literal
 
-Owner = Literal["trunk", "application", "legacy"]
+Owner = Literal["trunk", "application"]
 
 #: The top-level packages of T-MESH.
-PACKAGES = "tmesh", "tmesh_hw", "tmesh_sim", "tmesh_robots", "tmesh_legacy", "tmesh_lab"
+PACKAGES = "tmesh", "tmesh_hw", "tmesh_sim", "tmesh_robots", "tmesh_lab"
 
 #: The packages outside the trunk.
 OWNERS: dict[str, Owner] = {
     "tmesh_robots": "application",
     "tmesh_lab.experiments.trails": "application",
     "tmesh_lab.experiments.poses": "application",
-    "tmesh_legacy": "legacy",
 }
 
 

@@ -14,7 +14,6 @@ class RelaxDriver(RelaxHost):
     def __init__(self, client: RelaxClient | None, count_fallback: Callable[[str], None]) -> None:
         super().__init__()
         self._client, self._count_fallback = client, count_fallback
-        self.has_unit = client is not None
 
     def find_fallback(self, call: RelaxCall) -> str | None:
         return self._find_obstacle(check_call(call))

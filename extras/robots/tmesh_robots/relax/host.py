@@ -17,14 +17,11 @@ def run_tuned(*operands: Any, **options: Any) -> RelaxReply:
 class RelaxHost:
     """Runs each call by a `kernel`, which takes the operands of the golden model."""
 
-    #: False if the host only stands in for a unit that the chip lacks.
-    has_unit = True
-
     def __init__(self, kernel: Callable[..., RelaxReply] = run_tuned) -> None:
         self.kernel = kernel
 
     def find_fallback(self, call: RelaxCall) -> str | None:
-        """Return the key of `Device.fallbacks` if the host computes `call` in the chip's place."""
+        """Return the cause if the host computes `call` in the chip's place."""
         return None
 
     def run_calls(self, calls: Sequence[CheckedCall]) -> list[RelaxReply]:

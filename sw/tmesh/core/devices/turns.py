@@ -1,4 +1,4 @@
-"""Lets the threads that share a device take turns, call by call."""
+"""Lets the threads that share a core take turns, call by call, until it is closed."""
 
 import functools
 import inspect
@@ -8,9 +8,11 @@ import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from tmesh.support.errors import InvalidInput
+
 T = TypeVar("T", bound=type)
 
-#: The lock of each device, by its `id`. As an attribute, a lock would prevent copies and pickles.
+#: The lock of each core, by its `id`. As an attribute, a lock would prevent copies and pickles.
 _locks: dict[int, threading.RLock] = {}
 
 if hasattr(os, "register_at_fork"):  # a lock's holder does not exist in the child
@@ -18,9 +20,12 @@ if hasattr(os, "register_at_fork"):  # a lock's holder does not exist in the chi
 
 
 def take_turns(cls: T) -> T:
-    """Make the public methods that `cls` defines hold the device's lock, except mere questions."""
+    """Make the public methods of `cls` hold a core's lock, and refuse once that core is closed.
+
+    The core is the instance's attribute `core` if it has one, and else the instance itself.
+    """
     for name, member in list(vars(cls).items()):
-        if inspect.isfunction(member) and not name.startswith(("_", "has_", "find_")):
+        if inspect.isfunction(member) and not name.startswith("_"):
             setattr(cls, name, _guard_method(member))
     return cls
 
@@ -28,12 +33,15 @@ def take_turns(cls: T) -> T:
 def _guard_method(method: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(method)
     def call(self: object, *arguments: Any, **named: Any) -> Any:
-        with _locks.get(id(self)) or _create_lock(self):
+        core: Any = getattr(self, "core", self)
+        with _locks.get(id(core)) or _create_lock(core):
+            if core.is_closed and method.__name__ != "close":
+                raise InvalidInput("this core is closed")
             return method(self, *arguments, **named)
 
     return call
 
 
-def _create_lock(device: object) -> threading.RLock:
-    weakref.finalize(device, _locks.pop, id(device), None)
-    return _locks.setdefault(id(device), threading.RLock())
+def _create_lock(core: object) -> threading.RLock:
+    weakref.finalize(core, _locks.pop, id(core), None)
+    return _locks.setdefault(id(core), threading.RLock())

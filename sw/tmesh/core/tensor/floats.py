@@ -1,4 +1,4 @@
-"""A device's calls on matrices in float64, against which the fixed-point ones are measured."""
+"""A core's calls on matrices in float64, against which the fixed-point ones are measured."""
 
 import numpy as np
 
@@ -15,6 +15,12 @@ class FloatMatrices:
 
     def __init__(self, q: Q) -> None:
         self._q = q
+
+    def warn_of_weak_step(self, call: str, u: MatrixOperand) -> None:
+        """Do nothing, since no rounding swallows a step."""
+
+    def add(self, a: ComplexArray, b: ComplexArray) -> ComplexArray:
+        return a + b
 
     def kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
         factors = _accept(a), _accept(b)

@@ -12,12 +12,16 @@ from tmesh.core.tensor.operands import (
     lowest_eigenvalue,
     on_grid,
 )
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import InvalidInput, NotSupported
 
 log = logging.getLogger("tmesh")
 
 #: Weights below this are refused: the result would be noise.
 MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
+
+
+class CapacityExceeded(NotSupported):
+    """A call does not fit a chip's memories, or a number does not fit its format."""
 
 
 def convert_matrices(y: IntArray, q: Q) -> ComplexArray:

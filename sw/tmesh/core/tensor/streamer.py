@@ -1,34 +1,37 @@
-"""The host's client for the tensor engine's commands on matrices that it streams through."""
+"""The driver of the tensor engine's commands on matrices that it streams through."""
 
 import functools
 from collections.abc import Iterator
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.channel import STREAMED_RECORDS, Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.channel import STREAMED_RECORDS, Packet, cut_packets
+from tmesh.core.tensor.chip import ChannelDriver
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.host import is_batch
 from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.results import CapacityExceeded
 from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.tuned.quads import read_results
+from tmesh.support.errors import InvalidInput
 
 #: The step on ½[[1, 1], [1, −1]] and I, whose U has the rows of (ρ ρ) as rows 0 and 2, squares ρ.
 _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
 
 
-class StreamerClient:
-    """A client that gives the bits of `core.tensor.golden.fixed.execute` on a tensor engine."""
+class StreamDriver(ChannelDriver):
+    """Gives the bits of `core.tensor.golden.fixed.execute` on a tensor engine."""
 
-    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
-        self._channel, self._config = channel, config
-
-    def solve_triangles(self, x: TriangleBatch, *, values: bool, vectors: bool) -> Spectra:
-        """Return the entropy of one or more matrices `x`, and what else is wanted."""
+    def solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
+        if not x.rows:
+            return super().solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
         n = x.order
         options = _choose_options(n, values=values, vectors=vectors)
         replies = self._channel.stream(Command.SOLVE, options, x)
@@ -40,12 +43,14 @@ class StreamerClient:
         )
         return Spectra(notes[:, 0] != 0, spectrum, columns, notes[:, 1])
 
-    def run_command(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply | None:
-        """Run `opcode` on operands (m, 4, 4, 2) of the format. A shared `u` has a stride of 0.
-
-        Returns None unless packed triangles can hold all of the operands and results. Raw integers
-        may not be Hermitian, and a clipped number may differ from its mirror image.
-        """
+    def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        if not (is_batch(u, self._q) and is_batch(x, self._q) and len(u) == len(x)):
+            u, x = fixed.check_operand("u", u, self._q.f), fixed.check_operand("x", x, self._q.f)
+            u = np.broadcast_to(u, x.shape) if u.size == 32 and u.ndim <= x.ndim else u
+        if x.ndim != 4 or u.shape != x.shape:
+            raise InvalidInput(
+                f"u and x must have one shape (m, 4, 4, 2), not {u.shape}, {x.shape}"
+            )
         if opcode in SPECTRAL:
             return self._solve(opcode, x) if len(x) else _build_reply(x, np.zeros((0, 4), int))
         a, b = x[:, :2, :2], x[:, 2:, 2:]
@@ -57,14 +62,11 @@ class StreamerClient:
                 rows[:, ::2, :2] = rows[:, ::2, 2:] = a
                 return self._step(rows, np.tile(_SQUARED_PAIR, (len(x), 1)))
             case Opcode.EVOLVE:
-                first, second = pack_triangles(a), pack_triangles(b)
-                if first is None or second is None:
-                    return None
-                return self._step(u, np.hstack([first, second]))
+                return self._step(u, np.hstack([pack_triangles(a), pack_triangles(b)]))
             case Opcode.JOINT:
                 product = self._multiply_factors(a, b)
-                if reply := self._conjugate(Command.CONJUGATE, u, product.y):
-                    reply.saturated[product.saturated] = True
+                reply = self._conjugate(Command.CONJUGATE, u, product.y)
+                reply.saturated[product.saturated] = True
                 return reply
             case Opcode.PARTIAL_TRACE:
                 identities = np.broadcast_to(fixed.identity(4, FRACTION), x.shape)
@@ -97,15 +99,14 @@ class StreamerClient:
         quads = self._channel.exchange(self._plan_packets(Command.STEP, u, pairs)).reshape(-1, 3, 4)
         return _build_reply(_join_qubits(quads), quads[:, 2])
 
-    def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> fixed.Reply | None:
-        if (packed := pack_triangles(x)) is None:
-            return None
+    def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> fixed.Reply:
         is_whole = command == Command.CONJUGATE
-        quads = self._channel.exchange(self._plan_packets(command, u, packed))
+        quads = self._channel.exchange(self._plan_packets(command, u, pack_triangles(x)))
         quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
         y = packing.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
-        is_clipped = y[..., 1].max(initial=0) >= self._config.q.max
-        return None if is_clipped else _build_reply(y, quads[:, -1])
+        # A clipped number may differ from its mirror image, which the chip does not send.
+        self._require_range(y[..., 1].max(initial=0) < self._q.max)
+        return _build_reply(y, quads[:, -1])
 
     def _plan_packets(self, command: Command, u: IntArray, records: IntArray) -> Iterator[Packet]:
         """Yield the packets of `records`, each behind those that store its operators."""
@@ -113,16 +114,18 @@ class StreamerClient:
             yield from cut_packets(Command.PUT_OPERATORS, u[:1].reshape(-1, 4))
             yield from cut_packets(command, records)
             return
-        size = min(self._config.tensor_operators, MAX_RECORDS)
+        size = min(self.config.tensor_operators, MAX_RECORDS)
         for n, packet in enumerate(cut_packets(command, records, Option.EACH, size=size)):
             yield from cut_packets(Command.PUT_OPERATORS, u[n * size :][:size].reshape(-1, 4))
             yield packet
 
 
-def pack_triangles(x: IntArray) -> IntArray | None:
-    """Return the triangles of matrices `x` (m, n, n, 2), or None unless all are Hermitian."""
+def pack_triangles(x: IntArray) -> IntArray:
+    """Return the triangles of matrices `x` (m, n, n, 2). The chip holds only Hermitian ones."""
     packed = packing.compress(x)
-    return packed if np.array_equal(packing.expand(packed, x.shape[1]), x) else None
+    if not np.array_equal(packing.expand(packed, x.shape[1]), x):
+        raise CapacityExceeded("the engine holds only Hermitian matrices")
+    return packed
 
 
 def _join_qubits(quads: IntArray) -> IntArray:

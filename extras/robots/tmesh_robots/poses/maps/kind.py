@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.support import checks
@@ -37,7 +37,7 @@ class MapKind(Kind[Sightings, View, Atlas]):
             raise InvalidInput(f"agent {author} cannot see itself")
         checks.integer("a seen agent", max(reading.agents, default=0), 0, agents - 1)
 
-    def collapse(self, testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
+    def collapse(self, testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diagnostics]:
         return build_map(testimony, core)
 
     def is_backed(self, answer: Atlas, testimony: Testimony[View]) -> bool:

@@ -19,7 +19,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import weigh_doubt
@@ -40,7 +40,7 @@ from tmesh_robots.poses.maps.tags import add_axes
 from tmesh_robots.poses.maps.view import UNITS_PER_METRE, View
 
 
-def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
+def build_map(testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diagnostics]:
     """Fuse the witnesses' sightings into one map."""
     faults, trace = testimony.faults, Trace()
     survey = add_axes(MapSurvey.from_views(testimony.readings, faults))
@@ -106,7 +106,7 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
 
 
 def search_layout(
-    survey: MapSurvey, faults: int, core: CountingCore
+    survey: MapSurvey, faults: int, core: FusionCore
 ) -> tuple[Layout, Links, Finding]:
     """Link the authors, and search for rough poses in the largest part that the links connect."""
     shares = select_shares(survey, faults)
@@ -125,7 +125,7 @@ def search_layout(
 
 
 def _finish_layout(
-    layout: Layout, links: Links, doubtful: BoolArray, faults: int, core: CountingCore
+    layout: Layout, links: Links, doubtful: BoolArray, faults: int, core: FusionCore
 ) -> tuple[BoolArray, BoolArray, BoolArray]:
     """Revise who is placed, and take the last steps of the fit.
 

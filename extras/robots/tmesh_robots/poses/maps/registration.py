@@ -6,7 +6,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import dot, get_vector, subtract
@@ -32,7 +32,7 @@ class Matches:
 
 
 def register_sets(
-    agents: int, ends: IntArray, points: Matches, directions: Matches, core: CountingCore
+    agents: int, ends: IntArray, points: Matches, directions: Matches, core: FusionCore
 ) -> tuple[Links, BoolArray, BoolArray]:
     """Make a link between the `ends` (2, m) of each set, from the matches that one motion explains.
 
@@ -68,7 +68,7 @@ def register_in_tiers(
     points: Matches,
     directions: Matches,
     tiers: IntArray,
-    core: CountingCore,
+    core: FusionCore,
 ) -> tuple[Links, BoolArray, BoolArray]:
     """Do the work of `register_sets`, with the points of a higher tier only where the lower fail.
 
@@ -103,9 +103,7 @@ def to_poses(links: Links) -> Poses:
     return Poses(links.rotations, origins)
 
 
-def _fit_motions(
-    points: Matches, directions: Matches, core: CountingCore
-) -> tuple[FloatArray, ...]:
+def _fit_motions(points: Matches, directions: Matches, core: FusionCore) -> tuple[FloatArray, ...]:
     """Register each set on the core. Return its rotation, anchors, and both variances."""
     count = int(points.sets[-1]) + 1
     starts = np.searchsorted(points.sets, np.arange(count))

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.kinds import TRAIL_CODE
@@ -50,7 +50,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
             raise InvalidInput(f"agent {author} cannot be its own target")
 
     def collapse(
-        self, testimony: Testimony[TrailReport], core: CountingCore
+        self, testimony: Testimony[TrailReport], core: FusionCore
     ) -> tuple[Chart, Diagnostics]:
         from tmesh_robots.poses.trails.pipeline import locate_trails
 

@@ -240,12 +240,12 @@ def block_diagonal(a: IntArray, b: IntArray) -> IntArray:
     return x
 
 
-def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 1) -> Reply:
+def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> Reply:
     """Execute one matrix operation of the core on a batch; return the results and their flags.
 
     `u` is the operator, and `x` the matrix to work on. Both are (..., 4, 4, 2), with real and
     imaginary parts on the last axis. An operation on two qubit states finds them in the two
-    diagonal 2×2 blocks of `x`. `arithmetic` is the version of the eigensolver.
+    diagonal 2×2 blocks of `x`.
 
     Raises ``ValueError`` for operands that are not integers of Q(2, f).
     """
@@ -282,7 +282,7 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 
             y, flags = saturate(round_shift(traces, f), f + 2)
             saturated = any_flag(flags, (-1, -2, -3))
         case _:
-            return _solve_eigensystem(opcode, x, f, arithmetic, blank)
+            return _solve_eigensystem(opcode, x, f, blank)
     return dataclasses.replace(blank, y=y, saturated=saturated)
 
 
@@ -294,10 +294,10 @@ def check_operand(name: str, value: IntArray, f: int) -> IntArray:
     return array
 
 
-def _solve_eigensystem(opcode: Opcode, x: IntArray, f: int, arithmetic: int, blank: Reply) -> Reply:
+def _solve_eigensystem(opcode: Opcode, x: IntArray, f: int, blank: Reply) -> Reply:
     n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
     vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
-    spectrum = jacobi.eigh(x[..., :n, :n, :], f, vectors=vectors, arithmetic=arithmetic)
+    spectrum = jacobi.eigh(x[..., :n, :n, :], f, vectors=vectors)
     y = blank.y.copy()
     if spectrum.vectors is not None:
         y[..., :n, :n, :] = jacobi.to_format(spectrum.vectors, f)[0]

@@ -1,4 +1,4 @@
-"""The gossip of arithmetic 5 as one program: spread, interfere, refine.
+"""The gossip of frames as one program: spread, interfere, refine.
 
 Each agent holds the common frame's three axes as qubits. A sweep takes this step along each link::
 

@@ -1,10 +1,9 @@
 """An eigensolver that first makes a Hermitian matrix real, and then diagonalises it.
 
-The core uses it from `CoreConfig.arithmetic` 2 on. Phase shifts and real plane rotations reduce a
-Hermitian 4×4 matrix to a real tridiagonal one (Givens 1954). That takes 20 CORDIC operations, but
-each Jacobi step then takes only 4, against 11 for a complex matrix. The eigenvectors of the real
-matrix are finally converted to those of the original one, in 48 operations. Sizes other than 2
-and 4 take their Jacobi steps from `round_robin`.
+Phase shifts and real plane rotations reduce a Hermitian 4×4 matrix to a real tridiagonal one
+(Givens 1954). That takes 20 CORDIC operations, but each Jacobi step then takes only 4, against 11
+for a complex matrix. The eigenvectors of the real matrix are finally converted to those of the
+original one, in 48 operations. Sizes other than 2 and 4 take their Jacobi steps from `round_robin`.
 
 The algorithm is written once, against the operations of the interface `Units`. `IntegerUnits`
 carries them out on integers, and `tmesh_hw.eigen.operations` records them as a program for the

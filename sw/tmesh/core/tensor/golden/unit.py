@@ -183,7 +183,7 @@ def _solve(matrices: IntArray, options: int) -> IntArray:
     x[:, :n, :n] = given
     opcode = Opcode[f"EIGEN{'VECTORS' if options & Option.VECTORS else 'VALUES'}_{n}"]
     x, _ = saturate(x, WIDTH)  # only the lower triangle can clip, and the solver does not read it
-    reply = fixed.execute(opcode, x, x, FRACTION, arithmetic=2)
+    reply = fixed.execute(opcode, x, x, FRACTION)
     quads = np.concatenate([reply.values[:, None], pack_vectors(reply.y[:, :n, :n])], axis=1)
     wanted = [options & Option.VALUES, *[options & Option.VECTORS] * (2 * n - 1)]
     results = quads[:, np.flatnonzero(wanted)]

@@ -1,4 +1,4 @@
-"""The calls on joint states in float64, for the device `reference`."""
+"""The calls on joint states in float64, against which the fixed-point ones are measured."""
 
 import numpy as np
 

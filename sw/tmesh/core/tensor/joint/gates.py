@@ -39,7 +39,7 @@ def plan_interference(k: int) -> list[tuple[ComplexArray, tuple[int, int]]]:
     """Return the gates that project `k` qubits, two to six, onto their symmetric subspace.
 
     Disagreeing qubits partly cancel in that projection, so the stronger outcome grows. For two
-    qubits, it is the swap test of `Device.interfere`.
+    qubits, it is the swap test of `TensorEngine.interfere`.
 
     The projector is a product of k (k − 1) / 2 gates of norm 1, by the fusion procedure of the
     symmetric group. The qubits i < j get (d·I + SWAP) / (d + 1), where d = j − i.

@@ -8,15 +8,14 @@ import threading
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
 from tmesh.core.tensor.operands import MatrixOperand, Rule
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.tuned import spectra, triangles
 
 
-def solve_few(x: MatrixOperand, config: CoreConfig, vectors: bool, entropy: bool) -> Spectra | None:
+def solve_few(x: MatrixOperand, f: int, vectors: bool, entropy: bool) -> Spectra | None:
     """Return the spectra of `x`, or None if any matrix is doubtful or its result has a flag."""
-    kind = x.array.shape, x.rule, config.f, config.arithmetic, vectors, entropy
+    kind = x.array.shape, x.rule, f, vectors, entropy
     return _prepare_call(threading.get_ident(), *kind).run(x)
 
 
@@ -29,7 +28,6 @@ class _PreparedCall:
         shape: tuple[int, ...],
         rule: Rule,
         f: int,
-        arithmetic: int,
         vectors: bool,
         entropy: bool,
     ) -> None:
@@ -39,7 +37,7 @@ class _PreparedCall:
         rounded = np.empty((len(table), n * n), np.int64)
         marks = np.empty((len(table), 1), np.int64)
         self._round = triangles.build_rounder(rule, n).bind(2.0**f, table, rounded, marks)
-        program = spectra.record_triangles(n, f, arithmetic, vectors, entropy)
+        program = spectra.record_triangles(n, f, vectors, entropy)
         self._solve, (values, notes, y) = program.bind(rounded, 2.0**-f)
         self._flags = notes[:, 1]
         unflagged = np.zeros(len(table), np.bool_)

@@ -1,6 +1,6 @@
 """The eigensolver and the entropy as programs for the vector machine.
 
-Version 2 of the solver is recorded from its golden model, `tmesh.core.tensor.golden.real_jacobi`.
+The solver is recorded from its golden model, `tmesh.core.tensor.golden.real_jacobi`.
 The other functions restate `tmesh.core.tensor.golden.jacobi` and
 `tmesh.core.tensor.golden.entropy`, which explain the mathematics.
 """
@@ -11,7 +11,6 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import PACKED
 from tmesh.core.tensor.golden import entropy, fixed, jacobi, real_jacobi
@@ -28,9 +27,9 @@ Triangle = dict[tuple[int, int, int], ProgramWord]
 Eigenpair = list[ProgramWord]
 
 
-def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fixed.Reply:
+def solve(x: IntArray, n: int, f: int, *, vectors: bool) -> fixed.Reply:
     """Answer an eigensolver's command for the leading n×n blocks of `x` (m, 4, 4, 2)."""
-    program = _record_command(n, f, arithmetic, vectors, entropies=True, is_packed=False)
+    program = _record_command(n, f, vectors, entropies=True, is_packed=False)
     values, notes, y = program.run(x.reshape(-1, 32))
     return fixed.Reply(
         y=y.reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
@@ -42,27 +41,25 @@ def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fix
     )
 
 
-def solve_triangles(x: IntArray, config: CoreConfig, *, vectors: bool, entropy: bool) -> Spectra:
+def solve_triangles(x: IntArray, f: int, *, vectors: bool, entropy: bool) -> Spectra:
     """Return the eigenvalues of packed triangles, and the other results if wanted.
 
     For a size that no engine has, `saturated` also marks the matrices that have not converged.
     """
     n = get_order(x)
-    program = record_triangles(n, config.f, config.arithmetic, vectors, entropy)
-    values, notes, y = program.run(x, 2.0**-config.f)
+    program = record_triangles(n, f, vectors, entropy)
+    values, notes, y = program.run(x, 2.0**-f)
     return Spectra(notes[:, 1] != 0, values[:, :n], y.reshape(-1, n, n, 2), notes[:, 0])
 
 
-def record_triangles(
-    n: int, f: int, arithmetic: int, vectors: bool, entropy: bool
-) -> VectorProgram:
+def record_triangles(n: int, f: int, vectors: bool, entropy: bool) -> VectorProgram:
     """Return the program of `solve_triangles`."""
-    return _record_command(n, f, arithmetic, vectors, entropy, is_packed=True)
+    return _record_command(n, f, vectors, entropy, is_packed=True)
 
 
 @functools.cache
 def _record_command(
-    n: int, f: int, arithmetic: int, vectors: bool, entropies: bool, is_packed: bool
+    n: int, f: int, vectors: bool, entropies: bool, is_packed: bool
 ) -> VectorProgram:
     """Record a command. Its results are the eigenvalues; entropy and flag; and perhaps Y.
 
@@ -74,7 +71,7 @@ def _record_command(
         (i, j, part): solver.read(k if is_packed else 8 * i + 2 * j + part) << solver.extra_bits
         for k, (i, j, part) in enumerate(PACKED[n])
     }
-    pairs = solver.diagonalise(matrix, n, arithmetic, vectors=vectors)
+    pairs = solver.diagonalise(matrix, n, vectors=vectors)
     values = [solver.clip(solver.round(pair[0]), f) for pair in pairs] + [solver.zero] * (size - n)
     nats = solver.measure_entropy([pair[0] for pair in pairs]) if entropies else solver.zero
     y = [
@@ -113,13 +110,13 @@ class Solver:
         """The mask of the matrices for which a number has left its range so far."""
         return _mark_outside(self._overflow, 2 * self._limit)
 
-    def diagonalise(
-        self, matrix: Triangle, n: int, arithmetic: int, *, vectors: bool
-    ) -> list[Eigenpair]:
+    def diagonalise(self, matrix: Triangle, n: int, *, vectors: bool) -> list[Eigenpair]:
         """Return the eigenpairs of an n×n `matrix` in ascending order, as `jacobi.eigh` does."""
-        steps = jacobi.get_steps(n, arithmetic)[vectors]
-        solve = self._solve_complex if arithmetic == 1 else self._solve_real
-        pairs = solve(matrix, n, steps, vectors)
+        entries = [matrix[entry] for entry in real_jacobi.list_entries(n)]
+        steps = real_jacobi.STEPS[n][vectors]
+        values, columns = real_jacobi.solve(self, entries, n, steps, vectors=vectors)
+        self.check_range(*values)
+        pairs = [[values[j], *itertools.chain(*columns[j] if vectors else ())] for j in range(n)]
         return [[word & ~self.saturated for word in pair] for pair in sort_eigenpairs(pairs)]
 
     def vector(self, x: ProgramWord, y: ProgramWord) -> tuple[ProgramWord, ProgramWord]:
@@ -168,58 +165,6 @@ class Solver:
                 self._checked.add(word)
                 self._overflow = self.recorder.raise_peak(self._overflow, word, self._limit)
 
-    def _solve_real(self, matrix: Triangle, n: int, steps: int, vectors: bool) -> list[Eigenpair]:
-        entries = [matrix[entry] for entry in real_jacobi.list_entries(n)]
-        values, columns = real_jacobi.solve(self, entries, n, steps, vectors=vectors)
-        self.check_range(*values)
-        return [[values[j], *itertools.chain(*columns[j] if vectors else ())] for j in range(n)]
-
-    def _solve_complex(self, x: Triangle, n: int, steps: int, vectors: bool) -> list[Eigenpair]:
-        rotate, places = self.recorder.rotate, jacobi.order(n)
-        parts = range(2 * n if vectors else 0)
-        columns = [[self.one if k == 2 * j else self.zero for k in parts] for j in range(n)]
-        for step in range(steps):
-            phases, turns = zip(*(self._solve_pair(x, p) for p in range(0, n, 2)), strict=True)
-            if n == 4 and step < steps - 1:  # no result depends on the last block
-                self._turn_block(x, phases, turns)
-            x = {(i, j, part): _get_entry(x, places[i], places[j], part) for i, j, part in x}
-            for even, odd, phase, turn in zip(
-                columns[::2], columns[1::2], phases, turns, strict=True
-            ):
-                for k in parts[::2]:
-                    odd[k], odd[k + 1] = rotate(odd[k], odd[k + 1], ~phase)
-                for k in parts:
-                    even[k], odd[k] = rotate(even[k], odd[k], ~(turn >> 1))
-            columns = [columns[place] for place in places]
-        return [[x[i, i, 0], *columns[i]] for i in range(n)]
-
-    def _solve_pair(self, x: Triangle, p: int) -> tuple[ProgramWord, ProgramWord]:
-        """Diagonalise the 2×2 block at row `p` in place; return its phase and its doubled angle."""
-        q = p + 1
-        trace, gap = x[p, p, 0] + x[q, q, 0], x[p, p, 0] - x[q, q, 0]
-        pivot, phase = self.recorder.vector(x[p, q, 0], x[p, q, 1])
-        radius, turn = self.recorder.vector(gap >> 1, pivot)
-        x[p, p, 0] = (trace >> 1) + radius
-        x[q, q, 0], x[p, q, 0], x[p, q, 1] = trace - x[p, p, 0], self.zero, self.zero
-        self.check_range(x[p, p, 0], x[q, q, 0])
-        return phase, turn
-
-    def _turn_block(
-        self, x: Triangle, phases: Sequence[ProgramWord], turns: Sequence[ProgramWord]
-    ) -> None:
-        """Apply both pairs' phases and rotations to the upper right 2×2 block of `x`, in place."""
-        rotate, block = self.recorder.rotate, [(0, 2), (0, 3), (1, 2), (1, 3)]
-        shifts = (~phases[1], phases[0], phases[0] - phases[1])
-        for (i, j), shift in zip(block[1:], shifts, strict=True):
-            x[i, j, 0], x[i, j, 1] = rotate(x[i, j, 0], x[i, j, 1], shift)
-        parts = [[x[i, j, part] for i, j in block] for part in range(2)]
-        between, across = (turns[1] - turns[0]) >> 1, ~((turns[0] + turns[1]) >> 1)
-        firsts = [rotate((a + d) >> 1, (c - b) >> 1, between) for a, b, c, d in parts]
-        seconds = [rotate((a - d) >> 1, (b + c) >> 1, across) for a, b, c, d in parts]
-        for part, ((alpha, beta), (gamma, delta)) in enumerate(zip(firsts, seconds, strict=True)):
-            x[0, 2, part], x[0, 3, part] = alpha + gamma, delta - beta
-            x[1, 2, part], x[1, 3, part] = delta + beta, alpha - gamma
-
     def _find_entropy_term(self, value: ProgramWord) -> ProgramWord:
         """Return −λ ln λ for the eigenvalue λ = `value`, as `entropy.terms` does."""
         look_up = self.recorder.look_up
@@ -254,9 +199,7 @@ class _SizedSolver(Solver):
     def check_range(self, *words: ProgramWord) -> None:
         """Record nothing: a device has checked that the norms are below 2."""
 
-    def diagonalise(
-        self, matrix: Triangle, n: int, arithmetic: int, *, vectors: bool
-    ) -> list[Eigenpair]:
+    def diagonalise(self, matrix: Triangle, n: int, *, vectors: bool) -> list[Eigenpair]:
         guard = self._form.guard_bits
         entries = [matrix[entry] << guard for entry in real_jacobi.list_entries(n)]
         values, columns, norm = real_jacobi.solve_with_norm(
@@ -271,10 +214,3 @@ class _SizedSolver(Solver):
 def _mark_outside(word: ProgramWord, end: int) -> ProgramWord:
     """Return the mask of `word` < 0 or `word` ≥ `end`."""
     return (word | ~(word - end)) >> 31
-
-
-def _get_entry(x: Triangle, row: int, column: int, part: int) -> ProgramWord:
-    """Return a part of any entry of `x`. Below the diagonal, that is of its mirror's conjugate."""
-    if row <= column:
-        return x[row, column, part]
-    return ~x[column, row, 1] if part else x[column, row, 0]

@@ -9,7 +9,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
 from tmesh_robots.poses.trails.graph.groups import mark_largest_group
@@ -31,7 +31,7 @@ class Challenge:
         graph: FactorGraph,
         edges: BoolArray,
         silent: BoolArray,
-        core: CountingCore,
+        core: FusionCore,
         params: IntegrityParams,
     ) -> None:
         self._graph, self._edges, self._silent = graph, edges, silent

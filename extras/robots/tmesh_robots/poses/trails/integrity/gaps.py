@@ -6,7 +6,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.support.compiled import compiled
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
@@ -42,7 +42,7 @@ def mark_slipped(
 
 
 def mark_unconfirmed(
-    acquired: SwarmEstimate, core: CountingCore, params: IntegrityParams
+    acquired: SwarmEstimate, core: FusionCore, params: IntegrityParams
 ) -> BoolArray:
     """Mark the robots whose residuals since a gap are large, or too close to show the heading."""
     graph, window = acquired.graph, acquired.graph.window

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.support.compiled import compiled, inlined
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.poses import round_angle, to_headings
@@ -34,7 +34,7 @@ def get_limits(
 
 
 def judge_spread(
-    poses: FloatArray, chosen: BoolArray, limits: tuple[float, float], core: CountingCore
+    poses: FloatArray, chosen: BoolArray, limits: tuple[float, float], core: FusionCore
 ) -> Sharpness:
     """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
 

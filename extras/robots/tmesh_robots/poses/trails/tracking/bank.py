@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.support.compiled import compiled
 from tmesh_robots.poses.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
@@ -61,7 +61,7 @@ _MAX_SIGMAS = 4
 
 
 def start_nodes(
-    ensemble: Ensemble, acquired: SwarmEstimate, solved: BoolArray, core: CountingCore
+    ensemble: Ensemble, acquired: SwarmEstimate, solved: BoolArray, core: FusionCore
 ) -> Ensemble:
     """Track the `solved` nodes, and solve them again from the window in each subfilter and twin.
 
@@ -101,7 +101,7 @@ def start_nodes(
     return started
 
 
-def drop_rivals(ensemble: Ensemble, core: CountingCore) -> None:
+def drop_rivals(ensemble: Ensemble, core: FusionCore) -> None:
     """Start a young bank again in place, if the window now refutes all rivals of its first map.
 
     A twin would take minutes to leave a false minimum. The floor's `doubt` counts the tries left.
@@ -146,7 +146,7 @@ def _are_twins_far(ensemble: Ensemble, graph: FactorGraph) -> bool:
 
 
 def _solve_bank(
-    ensemble: Ensemble, bodies: Bodies, start: FloatArray, solved: BoolArray, core: CountingCore
+    ensemble: Ensemble, bodies: Bodies, start: FloatArray, solved: BoolArray, core: FusionCore
 ) -> FloatArray:
     """Fit the `solved` nodes of all subfilters and twins in place, and return the subfilters."""
     params, states, silent = ensemble.params, ensemble.layers[:, :, :SCALE], mark_silent(ensemble)

@@ -1,4 +1,4 @@
-"""The host's client for the tensor engine's closed loop. It sends each request whole."""
+"""The driver of the tensor engine's closed loop. It sends each request whole."""
 
 import functools
 from collections.abc import Iterator
@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
-from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
+from tmesh.core.tensor.channel import Packet, cut_orders, cut_packets
+from tmesh.core.tensor.chip import ChannelDriver
 from tmesh.core.tensor.commands import WEIGHTS, Notes, Option
 from tmesh.core.tensor.golden import weigh
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest, Purify, Read, Sweep, Weigh
@@ -23,26 +23,19 @@ from tmesh.core.tensor.sweeper import LATENCY, STEPS_PER_PACKET
 _LINK_SCALES = np.array([AXES, AXES, 1, 1])
 
 
-class LoopClient:
-    """Runs requests on an engine that has PURIFY and WEIGH, each in one exchange."""
+class LoopDriver(ChannelDriver):
+    """Runs each request in one exchange."""
 
-    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
-        self._channel = channel
-        self._room = tensor.list_capacities(config)
-        self._latency = -(-LATENCY // (AXES * config.tensor_interval))
-
-    def run_request(self, request: LoopRequest) -> LoopReply | None:
-        """Execute a checked `request`. Returns None if the engine cannot hold it, or overflows."""
+    def run_request(self, request: LoopRequest) -> LoopReply:
         qubits, rotations, links, program = request
         assert isinstance(program, CheckedProgram)
-        sizes = {"agents": len(qubits), "quads": len(rotations), "links": len(links)}
-        if any(size > self._room[memory] for memory, size in sizes.items()):
-            return None
+        self._require_room(agents=len(qubits), quads=len(rotations), links=len(links))
         encoded = _encode_program(program, len(qubits), len(links))
         order = None
         listed = links
         if program.sweeps:
-            order = order_pairs(links[:, :2], len(qubits), self._latency)
+            latency = -(-LATENCY // (AXES * self.config.tensor_interval))
+            order = order_pairs(links[:, :2], len(qubits), latency)
             listed = links.take(order, axis=0)
         stores = (
             *cut_packets(Command.PUT_STATES, qubits.reshape(-1, 4)),
@@ -51,9 +44,8 @@ class LoopClient:
         )
         quads = self._channel.exchange(stores + encoded.packets)
 
-        # Any flag leaves the request to the host, so that all devices count overflows alike.
-        if np.count_nonzero(quads.take(encoded.flags)):
-            return None
+        # The chip counts overflows otherwise than `model`, so any flag refuses the request.
+        self._require_range(not np.count_nonzero(quads.take(encoded.flags)))
         residuals = weigh.join_residuals(quads.take(encoded.weighed, axis=0))
         residuals = residuals.reshape(-1, len(links))
         if order is not None:

@@ -1,4 +1,4 @@
-"""The host's client for TILES. It sends each call whole, so joint states stay on the chip."""
+"""The driver of TILES. It sends each call whole, so joint states stay on the chip."""
 
 import functools
 import itertools
@@ -6,12 +6,13 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
+from tmesh.core.tensor.channel import Packet, cut_orders, cut_packets
+from tmesh.core.tensor.chip import ChannelDriver
 from tmesh.core.tensor.commands import PASS_BITS, Pass, TileRun
 from tmesh.core.tensor.golden.joint import IDENTITY, Gates
+from tmesh.core.tensor.host import TunedTensor
 from tmesh.core.tensor.joint.hyperedges import list_batches
 from tmesh.core.tensor.joint.layout import PassPlan
 from tmesh.core.tensor.sweeper import STEPS_PER_PACKET
@@ -27,23 +28,17 @@ _KIND, _OPERATOR, _AXIS, _MASK, _FIRST, _LAST, _LINE, _QUBIT = range(len(TileRun
 _SEPARATE = Pass.PAIR, Pass.JOIN, Pass.NORMALISE
 
 
-class TileClient:
+class TileDriver(ChannelDriver):
     """Gives the bits of `tmesh.core.tensor.golden.joint` on a tensor engine.
 
-    Each method returns None for work that the engine cannot hold, and if any run has a flag. Only
-    the host can name a vanished hyperedge, and a clipped result might depend on the layout.
+    A call is refused if any run has a flag, since a clipped result might depend on the layout.
     """
 
-    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
-        self._channel = channel
-        self._config = config
-
-    def run_gates(self, gates: Gates, states: IntArray) -> IntArray | None:
-        """Return the joint `states` (m, 4, …, 4) after `gates`."""
+    def run_gates(self, gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
         qubits = states.ndim - 1
         block = 4 ** (qubits - 1)
-        if not (size := self._config.tensor_states // block):
-            return None
+        self._require_room(states=block)
+        size = self.config.tensor_states // block
         plan = plan_circuit(gates, qubits)
         single = plan.runs
 
@@ -63,20 +58,18 @@ class TileClient:
         results = self._channel.exchange(packets)
         length = len(single) + size * block  # a batch's notes, and then its states
         replies = [results[start : start + length] for start in range(0, len(results), length)]
-        if any(reply[: len(single)].any() for reply in replies):
-            return None
+        self._require_range(not any(reply[: len(single)].any() for reply in replies))
         mixed = np.concatenate([reply[len(single) :] for reply in replies]).reshape(states.shape)
-        return mixed.transpose(0, *plan.places + 1)
+        return mixed.transpose(0, *plan.places + 1), False
 
     def run_hyperedges(
         self, gates: Gates, states: IntArray, hyperedges: IntArray, repeats: int
-    ) -> IntArray | None:
-        """Return the states of `hyperedges.run_hyperedges`. They lie at the memory's end."""
+    ) -> tuple[IntArray, bool]:
         plan = PassPlan(gates, len(set(itertools.chain(*gates.pairs))))
         plan.add_splits(gates.members, identity=len(gates.pairs))
-        start = self._config.tensor_states - len(states)
-        if (size := start // plan.block) < 1:
-            return None
+        self._require_room(states=len(states) + plan.block)
+        start = self.config.tensor_states - len(states)  # the qubits lie at the memory's end
+        size = start // plan.block
 
         repeat_runs = functools.cache(functools.partial(_repeat_runs, plan))
         batches = []
@@ -92,17 +85,21 @@ class TileClient:
             cut_packets(Command.GET_STATES, states[:, :0], address=start),
         )
         results = self._channel.exchange(packets)
-        return None if results[: -len(states)].any() else results[-len(states) :]
+        if has_flag := results[: -len(states)].any():
+            # A hyperedge that vanishes is bad input, and only the host can name it.
+            TunedTensor(self.config).run_hyperedges(gates, states, hyperedges, repeats)
+        self._require_range(not has_flag)
+        return results[-len(states) :], False
 
     def _cut_runs(self, runs: IntArray, operators: IntArray) -> Iterator[Packet]:
         """Yield the packets of `runs`. Their `operators` load in pages that fill the memory."""
-        size = self._config.tensor_operators
+        size = self.config.tensor_operators
         stores = [
             list(cut_packets(Command.PUT_OPERATORS, operators[start : start + size].reshape(-1, 4)))
             for start in range(0, len(operators), size)
         ]
         pages, runs[:, _OPERATOR] = np.divmod(runs[:, _OPERATOR], size)
-        runs[:, _MASK] %= self._config.tensor_states
+        runs[:, _MASK] %= self.config.tensor_states
         stretches = np.cumsum(runs[:, _LAST] + 1) // _TILES_PER_PACKET
         cuts = 1 + np.flatnonzero(np.diff(pages) | np.diff(stretches))
         for start, end in itertools.pairwise([0, *cuts.tolist(), len(runs)]):

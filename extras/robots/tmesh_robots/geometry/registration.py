@@ -1,4 +1,4 @@
-"""The host's part of `Device.align_points`: checking, centring and scaling sets of points."""
+"""The host's part of `PoseUnits.align_points`: checking, centring and scaling sets of points."""
 
 import dataclasses
 from collections.abc import Callable
@@ -30,7 +30,7 @@ _FAINT = 2**-6
 
 @dataclasses.dataclass(frozen=True)
 class Registration:
-    """The result of `Device.align_points`, with an entry for each set of points.
+    """The result of `PoseUnits.align_points`, with an entry for each set of points.
 
     `transform` holds SciPy's rigid transforms that take b closest to a. `rms` is the weighted root
     mean square of the remaining distances, in the points' unit.
@@ -47,7 +47,7 @@ class Registration:
 def register(
     a: npt.ArrayLike, b: npt.ArrayLike, weights: npt.ArrayLike | None, solve: Solver
 ) -> Registration:
-    """Check the arguments of `Device.align_points`, and register the points with `solve`."""
+    """Check the arguments of `PoseUnits.align_points`, and register the points with `solve`."""
     from scipy.spatial.transform import RigidTransform  # SciPy takes long to import
 
     a, b, weights = _check_sets(a, b, weights)
@@ -73,7 +73,7 @@ def register(
 def round_sets(
     a: FloatArray, b: FloatArray, weights: FloatArray, f: int
 ) -> tuple[IntArray, IntArray, IntArray, IntArray]:
-    """Round the arguments of a `Solver` to valid operands of `Device.run_align` in Q(2, f)."""
+    """Round the arguments of a `Solver` to valid operands of `PoseUnits.run_align` in Q(2, f)."""
     sets, points = weights.shape
     first, second = np.empty((2, sets * points, 3), dtype=np.int64)
     shares = np.empty(sets * points, dtype=np.int64)
