@@ -47,8 +47,8 @@ def guarded(work: Callable[[], int | None]) -> int:
     output = _Output(sys.stdout)
     replaced, sys.stdout = sys.stdout, output  # a writer is enough
     _replace_unencodable(sys.stderr)
-    # A command words its own notices of older designs. With a handler, Python prints no second one.
-    notices, silence = logging.getLogger("tmesh.tiers"), logging.NullHandler()
+    # A command words its own notices of fallbacks. With a handler, Python prints no second one.
+    notices, silence = logging.getLogger("tmesh.fallback"), logging.NullHandler()
     notices.addHandler(silence)
     try:
         with announce_compilation(_explain_wait):

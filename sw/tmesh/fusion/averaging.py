@@ -11,7 +11,7 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import states
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.graph import Graph
@@ -27,7 +27,7 @@ _SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
 
 
 def average_rotations(
-    links: Links, rotations: FloatArray, core: CountingCore, trace: Trace | None
+    links: Links, rotations: FloatArray, core: FusionCore, trace: Trace | None
 ) -> FloatArray:
     """Refine `rotations` by gossip along `links`. With a `trace`, append the entropy's course."""
     if not len(links):
@@ -48,7 +48,7 @@ def average_rotations(
     return rotations
 
 
-def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -> IntArray:
+def measure_entropies(links: Links, rotations: FloatArray, core: FusionCore) -> IntArray:
     """Mix the rotations that each agent's neighbours predict for it. Return the entropies (n,).
 
     A prediction counts by its link's precision, so that a vague link cannot cost an agent its pose.
@@ -74,7 +74,7 @@ def _mix_predictions(
         motions.add_projector(mixtures[agents[index]], q, shares[index])
 
 
-def _project_axes(axes: IntArray, core: CountingCore) -> FloatArray:
+def _project_axes(axes: IntArray, core: FusionCore) -> FloatArray:
     """Fit a rotation to each agent's `axes` (n, 3, 3), by registering them with the unit axes."""
     seen = np.concatenate([axes, -axes], axis=1).reshape(-1, 3).T / 2**core.f
     sets = np.repeat(np.arange(len(axes)), 2 * AXES)
@@ -86,7 +86,7 @@ def _trace_sweeps(
     axes: IntArray,
     coloured: ColouredLinks,
     couplings: IntArray,
-    observer: CountingCore,
+    observer: FusionCore,
     trace: Trace,
 ) -> None:
     """Repeat sweeps on the software core `observer`, and append their entropies to `trace`."""

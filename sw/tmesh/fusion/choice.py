@@ -10,7 +10,7 @@ import reprlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.support import checks
@@ -117,7 +117,7 @@ class ChoiceKind(Kind[Choice, Preference, str]):
         return Report(Preference(shares, leaders[0] if len(leaders) == 1 else None))
 
     def collapse(
-        self, testimony: Testimony[Preference], core: CountingCore
+        self, testimony: Testimony[Preference], core: FusionCore
     ) -> tuple[str, Diagnostics]:
         preferences = testimony.readings.values()
         sums = Counter[str]()

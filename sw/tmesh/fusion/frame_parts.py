@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import compute_cauchy_weights
 from tmesh.fusion.density.protocol import StageResults, is_one_hyperedge, run_protocol
 from tmesh.fusion.density.refinement.joints import fit_parts
@@ -40,7 +40,7 @@ class ComponentSolver(NamedTuple):
     is_weighted: bool
     tolerance: int  #: in hundredths of a degree
     resilience: int | None
-    core: CountingCore
+    core: FusionCore
 
     def solve_mesh(self) -> list[SolvedComponent]:
         """Solve the largest component, and with a `resilience` the others after it.

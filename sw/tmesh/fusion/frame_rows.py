@@ -5,7 +5,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.refinement.trusted import find_contradiction
 from tmesh.fusion.repeats import RowClusters, cluster_rows, orient_rows
 from tmesh.fusion.sheaf.links import Links
@@ -103,7 +103,7 @@ def _check_each(name: str, rows: Any, is_good: BoolArray, rule: str) -> None:
 
 
 def merge_rows(
-    rows: Links, weights: FloatArray, trusted: BoolArray, core: CountingCore
+    rows: Links, weights: FloatArray, trusted: BoolArray, core: FusionCore
 ) -> tuple[RowClusters, BoolArray]:
     """Cluster the rows of each pair, and mark the trusted clusters. Raises `TrustConflict`.
 

@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.support import checks
@@ -72,9 +72,7 @@ class PointKind(Kind[Point, Ranks, Ranks]):
         ranks = self.read_answer(reader)
         return Report(ranks, options=bytes([len(ranks)]))
 
-    def collapse(
-        self, testimony: Testimony[Ranks], core: CountingCore
-    ) -> tuple[Ranks, Diagnostics]:
+    def collapse(self, testimony: Testimony[Ranks], core: FusionCore) -> tuple[Ranks, Diagnostics]:
         columns = zip(*testimony.readings.values(), strict=True)
         return tuple(statistics.median_low(column) for column in columns), Diagnostics()
 

@@ -18,7 +18,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion import rays, states
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
 from tmesh.fusion.kind import Diagnostics, EvidenceT, Kind, Report, Testimony
 from tmesh.fusion.rays import Ray
@@ -105,7 +105,7 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
     def turn_units(self, rotation: IntArray, units: IntArray) -> IntArray:
         """Rotate directions or attitudes into another frame, by the quaternion `rotation` (4,)."""
 
-    def collapse(self, testimony: Testimony[Ray], core: CountingCore) -> tuple[Mean, Diagnostics]:
+    def collapse(self, testimony: Testimony[Ray], core: FusionCore) -> tuple[Mean, Diagnostics]:
         authors = np.array(list(testimony.readings))
         units = rays.to_units(list(testimony.readings.values()))
         pure_states = self.to_states(units)
@@ -158,7 +158,7 @@ class PureStateKind(Kind[EvidenceT, Ray, Mean]):
         centre = units[np.argmax(tightness)]
         return self.measure_closeness(units, centre) >= self.to_closeness(tolerance)
 
-    def _mix_states(self, pure_states: IntArray, core: CountingCore) -> tuple[IntArray, int]:
+    def _mix_states(self, pure_states: IntArray, core: FusionCore) -> tuple[IntArray, int]:
         """Average the density matrices `pure_states`; return their mean unit vector and an entropy.
 
         The unit vector, a direction or a quaternion, comes from the average's dominant eigenvector.

@@ -13,7 +13,7 @@ from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.keys import KEY_BYTES
-from tmesh.core.config import core_config
+from tmesh.core.config import RETIRED, core_config
 from tmesh.core.devices import device_name
 from tmesh.node.directory import Directory
 from tmesh.node.faults import parse_channel
@@ -45,6 +45,19 @@ device = "model"
 # "192.168.1.13:7400" = "192.168.1.23:7400"
 """
 
+#: The devices that releases up to 0.13.0 also had.
+_RETIRED_DEVICES = "reference", "netlist:ice40"
+
+
+def _check_device(name: str) -> str:
+    return name if name in _RETIRED_DEVICES else device_name(name)
+
+
+def _check_config(name: str) -> str:
+    if name != "default" and name not in RETIRED:
+        core_config(name)
+    return name
+
 
 class NodeSettings(Settings):
     """The settings in the file node.toml of a node's folder."""
@@ -52,9 +65,9 @@ class NodeSettings(Settings):
     listen: Annotated[str, AfterValidator(checked_address)]
     """`HOST:PORT` at which the node listens. The host 0.0.0.0 means all network interfaces of the
     machine."""
-    device: Annotated[str, AfterValidator(device_name)] = "model"
+    device: Annotated[str, AfterValidator(_check_device)] = "model"
     """Device that computes: `model`, `verilator`, `serial:PATH`, `udp:HOST` or `pynq:BITSTREAM`."""
-    config: Annotated[str, AfterValidator(lambda name: core_config(name) and name)] = "default"
+    config: Annotated[str, AfterValidator(_check_config)] = "default"
     """Configuration of the device. With `default`, a board tells its own."""
     zenoh: dict[str, Any] | None = None
     """Carry datagrams over Zenoh instead of UDP, with these entries of Zenoh's configuration, such
@@ -92,6 +105,13 @@ class NodeSettings(Settings):
         if self.multicast and self.channel is not None:
             raise InvalidInput("multicast: its datagrams would bypass the model `channel`")
         return self
+
+    def find_retired(self) -> str | None:
+        """Say why the node runs on `model`, if it names a retired device or configuration."""
+        for key, retired in ("device", _RETIRED_DEVICES), ("config", RETIRED):
+            if (name := getattr(self, key)) in retired:
+                return f"{SETTINGS}: the {key} {name!r} is retired, so `model` fuses"
+        return None
 
 
 @dataclasses.dataclass(frozen=True)

@@ -8,7 +8,7 @@ from tmesh.cli.report.plurals import format_count
 if TYPE_CHECKING:
     from tmesh.fusion import Fused
 
-#: What each key of `Device.fallbacks` says of the device. Only the first that applies is told.
+#: What each cause of a fallback says of the device. Only the first that applies is told.
 _CAUSES = {
     "unsupported": "lacks the unit",
     "capacity": "is too small for this swarm",
@@ -28,6 +28,7 @@ def note_host(
     """Yield one line if `model` computed any operations of `results`."""
     if on_host := sum(sum(fused.host_operations.values()) for fused in results):
         total = sum(sum(fused.operations.values()) for fused in results)
-        cause = next((f", which {text}" for key, text in _CAUSES.items() if key in fallbacks), "")
+        causes = {*fallbacks, *(fused.fallback for fused in results)}
+        cause = next((f", which {text}" for key, text in _CAUSES.items() if key in causes), "")
         share = f"{on_host:,} of {total:,} operations"
         yield f"model computed {share} in place of {device_name}{cause}"

@@ -15,7 +15,7 @@ from tmesh.fusion.blocks.agenda import Agenda, encode_entries, fill_agenda, read
 from tmesh.fusion.blocks.header import BlockHeader, Tip, measure_header
 from tmesh.fusion.blocks.report import BlockEvidence, Claims
 from tmesh.fusion.blocks.versions import VERSIONS
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.transactions.kind import TransactionKind
@@ -44,7 +44,6 @@ class BlockKind(Kind[BlockEvidence, BlockEvidence, LedgerBlock]):
     code = VERSIONS[version].code
     evidence_type = BlockEvidence
     opcodes = TransactionKind.opcodes
-    needs_tensor_engine = True
     is_internal = True
 
     def accepts(self, evidence: object) -> bool:
@@ -58,7 +57,7 @@ class BlockKind(Kind[BlockEvidence, BlockEvidence, LedgerBlock]):
         return Report(reading, options=reading.encode_question())
 
     def collapse(
-        self, testimony: Testimony[BlockEvidence], core: CountingCore
+        self, testimony: Testimony[BlockEvidence], core: FusionCore
     ) -> tuple[LedgerBlock, Diagnostics]:
         if not self.is_backed(LedgerBlock(), testimony):
             return LedgerBlock(BlockHeader(version=self.version)), Diagnostics()
@@ -154,7 +153,7 @@ def order_authors(testimony: Testimony[BlockEvidence], height: int) -> list[int]
     return sorted(testimony.readings, key=count_turns)
 
 
-def run_distinct(core: CountingCore, rows: Sequence[Row], faults: int) -> dict[Row, int]:
+def run_distinct(core: FusionCore, rows: Sequence[Row], faults: int) -> dict[Row, int]:
     """Run the four stages once for each distinct row of beliefs, and return their outcomes."""
     if not (distinct := list(dict.fromkeys(rows))):
         return {}

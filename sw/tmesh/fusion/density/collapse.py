@@ -12,7 +12,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.averaging import measure_entropies
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.links import Links
@@ -61,7 +61,7 @@ class FrameCollapse(NamedTuple):
 
 
 def collapse_mixtures(
-    links: Links, winner: FrameEstimate, firm: BoolArray, limit: int, core: CountingCore
+    links: Links, winner: FrameEstimate, firm: BoolArray, limit: int, core: FusionCore
 ) -> FrameCollapse:
     """Decide which of the `firm` agents (n,) get their frame. The `limit` is in Q(2, f)."""
     connected = links.mark_largest_part(winner.kept)

@@ -6,7 +6,7 @@ from tmesh.core.numeric import FloatArray, IntArray, quaternions
 from tmesh.core.tensor.packing import expand
 from tmesh.fusion import states
 from tmesh.fusion.averaging import measure_entropies
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.collapse import FrameCollapse
 from tmesh.fusion.density.cycles.triangles import Triangles
@@ -23,7 +23,7 @@ from tmesh.fusion.sheaf import motions
 class StageRecorder:
     """Collects the moments of a gossip, and in a wide mesh its levels."""
 
-    def __init__(self, mesh: FrameMesh, core: CountingCore) -> None:
+    def __init__(self, mesh: FrameMesh, core: FusionCore) -> None:
         self._mesh = mesh
         self._core = core
         self.moments: list[Moment] = []

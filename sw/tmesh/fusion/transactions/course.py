@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions import stages
 from tmesh.fusion.transactions.groups import draw_groups
 
@@ -20,7 +20,7 @@ class RoundHistory:
     groups: list[IntArray]
 
 
-def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> RoundHistory:
+def replay_rounds(core: FusionCore, kept_beliefs: FloatArray) -> RoundHistory:
     """Repeat gossip and interference on the beliefs that passed the sheaf check."""
     # A call rounds its results, so each snapshot starts at the beginning of its stage.
     start = stages.to_qubits(kept_beliefs[None])

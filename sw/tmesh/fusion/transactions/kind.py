@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader, encode_label, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.transactions.causes import Undecided
@@ -100,7 +100,6 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
     code = 130
     evidence_type = Transaction
     opcodes = (Opcode.EVOLVE, Opcode.EIGENVALUES_2)
-    needs_tensor_engine = True
     is_repeatable = False
 
     def encode_report(self, evidence: Transaction, author: int) -> bytes:
@@ -112,9 +111,7 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
         belief = reader.read_unsigned("the belief", 3, 0, CERTAIN) / CERTAIN
         return Report(belief, options=name.encode())
 
-    def collapse(
-        self, testimony: Testimony[float], core: CountingCore
-    ) -> tuple[Ruling, Diagnostics]:
+    def collapse(self, testimony: Testimony[float], core: FusionCore) -> tuple[Ruling, Diagnostics]:
         undecided = Ruling(testimony.options.decode(), "undecided")
         if testimony.is_tied:
             return undecided, Diagnostics(cause=Undecided.TIED_RIVAL)

@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor.golden.reference import SWAP
 from tmesh.core.tensor.joint.gates import plan_interference
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.groups import draw_groups, list_all_pairs
 
 Verdict = Literal["commit", "abort", "undecided"]
@@ -40,7 +40,7 @@ class Judgements(NamedTuple):
     entropies: FloatArray  #: (m,): of the final mixtures, in nat
 
 
-def run_batch(core: CountingCore, beliefs: FloatArray, faults: int) -> Judgements:
+def run_batch(core: FusionCore, beliefs: FloatArray, faults: int) -> Judgements:
     """Decide m transactions on the `beliefs` (m, w) of w witnesses, of which `faults` < w/2 lie."""
     qubits = to_qubits(beliefs)
     kept = check_sheaf(core, qubits, faults)
@@ -56,7 +56,7 @@ def run_batch(core: CountingCore, beliefs: FloatArray, faults: int) -> Judgement
     return Judgements(collapse_mixtures(means, entropies, beliefs), kept, entropies)
 
 
-def check_sheaf(core: CountingCore, qubits: ComplexArray, faults: int) -> BoolArray:
+def check_sheaf(core: FusionCore, qubits: ComplexArray, faults: int) -> BoolArray:
     """Keep each witness, unless it conflicts with a majority and with at least w − f others.
 
     A swap test has the weight (1 + Tr ρᵢρⱼ)/2 = ¾ + (pᵢ − ½)(pⱼ − ½). Two witnesses conflict if it
@@ -72,14 +72,14 @@ def check_sheaf(core: CountingCore, qubits: ComplexArray, faults: int) -> BoolAr
 
 
 def gossip_in_pairs(
-    core: CountingCore, qubits: ComplexArray, rounds: int = GOSSIP_ROUNDS
+    core: FusionCore, qubits: ComplexArray, rounds: int = GOSSIP_ROUNDS
 ) -> ComplexArray:
     """Draw each row to its mean, by ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†) = (ρᵢ + ρⱼ)/2 with U = √SWAP."""
     return core.evolve_pairs(_HALF_SWAP, qubits, draw_groups(qubits.shape[1], 2, rounds))
 
 
 def interfere_in_hyperedges(
-    core: CountingCore, qubits: ComplexArray, rounds: int = INTERFERENCE_ROUNDS
+    core: FusionCore, qubits: ComplexArray, rounds: int = INTERFERENCE_ROUNDS
 ) -> ComplexArray:
     """Damp the weaker outcome, by ρᵢ′ ∝ Trⱼₖₗ(P (ρᵢ ⊗ ρⱼ ⊗ ρₖ ⊗ ρₗ) P).
 

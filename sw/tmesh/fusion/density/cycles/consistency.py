@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.squares import count_squares
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.thresholds import THRESHOLDS
@@ -28,7 +28,7 @@ class LinkWeights(NamedTuple):
 
 
 def weigh_links(
-    links: Links, triangles: Triangles, authors: BoolArray, core: CountingCore
+    links: Links, triangles: Triangles, authors: BoolArray, core: FusionCore
 ) -> LinkWeights:
     """Weigh each link by the cycles that it and its ends close."""
     degrees = np.diff(links.adjacency.starts)

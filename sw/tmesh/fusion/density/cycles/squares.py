@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
@@ -13,7 +13,7 @@ from tmesh.support.compiled import compiled_when_hot
 _BATCH = 1 << 13
 
 
-def count_squares(links: Links, wanted: BoolArray, core: CountingCore) -> IntArray:
+def count_squares(links: Links, wanted: BoolArray, core: FusionCore) -> IntArray:
     """Count the closed squares (m,) of each of the `wanted` links."""
     count = len(links)
     adjacency = links.adjacency

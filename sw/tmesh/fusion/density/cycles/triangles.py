@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import raise_weights
 from tmesh.fusion.sheaf.links import Links
@@ -41,7 +41,7 @@ class Triangles(NamedTuple):
         return max(self.noise + excess * prior / count, 0) if count else self.noise
 
 
-def check_triangles(links: Links, core: CountingCore) -> Triangles:
+def check_triangles(links: Links, core: FusionCore) -> Triangles:
     """Compose the rotations around the triangles of each link, and derive its trust."""
     count = len(links)
     adjacency = links.adjacency

@@ -12,7 +12,7 @@ from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.instructions import Weigh
 from tmesh.core.tensor.golden.loop import RESIDUAL_UNIT
 from tmesh.core.tensor.loop_operands import CheckedProgram
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import Triangles, estimate_noise
 from tmesh.fusion.density.gossip.qubits import encode_frames
 from tmesh.fusion.density.thresholds import THRESHOLDS
@@ -26,7 +26,7 @@ _BATCH = 2048
 _PROGRAM = CheckedProgram([Weigh(np.zeros(WEIGHTS, np.int64))])
 
 
-def weigh_triangles(links: Links, rotations: IntArray, core: CountingCore) -> Triangles:
+def weigh_triangles(links: Links, rotations: IntArray, core: FusionCore) -> Triangles:
     """Check all triangles of `links`, which ascend. Their `rotations` (m, 4) are in Q(2,16)."""
     count = len(links)
     sides = np.empty((count * links.agents // 3 + 1, 4), np.int64)

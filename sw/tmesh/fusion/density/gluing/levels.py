@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gluing.hyperedges import Hyperedges, form_hyperedges
 from tmesh.fusion.density.gluing.modes import find_modes
 from tmesh.fusion.density.gossip.interference import fade_links
@@ -35,7 +35,7 @@ class LocalSections(NamedTuple):
     sweeps: int  #: that the core has run so far
 
 
-def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[LocalSections]:
+def glue_sections(links: Links, trust: FloatArray, core: FusionCore) -> list[LocalSections]:
     """Climb from a connected mesh to a single hyperedge, and return all levels."""
     levels: list[LocalSections] = []
     while True:
@@ -63,7 +63,7 @@ def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[L
         trust = modes.support
 
 
-def descend_levels(levels: list[LocalSections], core: CountingCore) -> FloatArray:
+def descend_levels(levels: list[LocalSections], core: FusionCore) -> FloatArray:
     """Hand the frames of the last level down, and return those of the first."""
     frames = levels[-1].frames
     for links, trust, groups, local, _ in reversed(levels[:-1]):
@@ -73,7 +73,7 @@ def descend_levels(levels: list[LocalSections], core: CountingCore) -> FloatArra
 
 
 def smooth_frames(
-    links: Links, trust: FloatArray, frames: FloatArray, core: CountingCore
+    links: Links, trust: FloatArray, frames: FloatArray, core: FusionCore
 ) -> FloatArray:
     """Return the frames after a short gossip, in which Tukey's biweight fades outliers."""
     residuals = links.find_residuals(frames)[1:]
@@ -100,7 +100,7 @@ def _is_expander(above: Hyperedges, trust: FloatArray) -> bool:
 
 
 def _gossip_from_random(
-    links: Links, trust: FloatArray, above: Hyperedges, core: CountingCore
+    links: Links, trust: FloatArray, above: Hyperedges, core: FusionCore
 ) -> FloatArray:
     if above.total == 1:  # a weak bridge must not drop below the least weight of the core
         trust = balance_weights(links.ends, trust, links.agents)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import find_dominant_rotations
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.motions import add_projector, get_rotation, measure_chord
@@ -27,7 +27,7 @@ class RotationModes(NamedTuple):
 
 
 def find_modes(
-    groups: IntArray, candidates: FloatArray, weights: FloatArray, radius: float, core: CountingCore
+    groups: IntArray, candidates: FloatArray, weights: FloatArray, radius: float, core: FusionCore
 ) -> RotationModes:
     """Cluster `candidates` (4, k) with positive `weights`, within the squared chord `radius`.
 

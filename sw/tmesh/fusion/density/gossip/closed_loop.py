@@ -25,7 +25,7 @@ from tmesh.core.tensor.golden.instructions import (
 )
 from tmesh.core.tensor.golden.loop import LEVELS, RESIDUAL_UNIT
 from tmesh.core.tensor.loop_operands import CheckedProgram
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.gossip.predictions import collapse_predictions
@@ -86,7 +86,7 @@ class LoopGossip:
     """Runs programs on the `links` of one mesh, whose `rotations` (m, 4) are in Q(2,16)."""
 
     def __init__(
-        self, links: Links, rotations: IntArray, triangles: Triangles, core: CountingCore
+        self, links: Links, rotations: IntArray, triangles: Triangles, core: FusionCore
     ) -> None:
         self._links = links
         self._rotations = rotations

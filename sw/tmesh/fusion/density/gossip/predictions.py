@@ -8,7 +8,7 @@ import numpy as np
 
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import remove_phases
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import Parts, add, get_vector, put_vector, scale
@@ -19,7 +19,7 @@ _OWN_WEIGHT = 1 / 1024
 
 
 def collapse_predictions(
-    qubits: IntArray, rows: IntArray, rotations: FloatArray, weights: FloatArray, core: CountingCore
+    qubits: IntArray, rows: IntArray, rotations: FloatArray, weights: FloatArray, core: FusionCore
 ) -> tuple[FloatArray, IntArray]:
     """Return the frames (4, n) and the entropies (n,) of agents with purified `qubits`.
 

@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import states
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled_when_hot
@@ -26,7 +26,7 @@ _IDENTITY = np.array([1, 1, 0, 0])
 _PAULI = np.array([[0, 0, 1, 0], [0, 0, 0, -1], [1, -1, 0, 0]])
 
 
-def draw_qubits(links: Links, core: CountingCore) -> IntArray:
+def draw_qubits(links: Links, core: FusionCore) -> IntArray:
     """Give each agent the qubits of a random frame. All draw the same, by a hash of `links`."""
     stream = hashlib.shake_128(core.quantise(links.rotations).astype(">i4").tobytes())
     draws = np.frombuffer(stream.digest(8 * links.agents), ">i2").reshape(4, -1) + 0.5
@@ -48,7 +48,7 @@ def rescale_qubits(qubits: IntArray, f: int) -> IntArray:
     )
 
 
-def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
+def read_frames(qubits: IntArray, core: FusionCore) -> FloatArray:
     """Return the rotation that takes each agent's Bloch vectors closest to the unit axes.
 
     That is Wahba's problem. The core solves it as the dominant eigenvector of Davenport's matrix.
@@ -59,7 +59,7 @@ def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
     return find_dominant_rotations(matrices.T.reshape(4, 4, -1) / norms, core)
 
 
-def find_dominant_rotations(matrices: FloatArray, core: CountingCore) -> FloatArray:
+def find_dominant_rotations(matrices: FloatArray, core: FusionCore) -> FloatArray:
     """Return the dominant eigenvectors (4, n) of real symmetric `matrices` (4, 4, n)."""
     kets, _ = core.find_dominant(states.to_complex(core.quantise(matrices.swapaxes(1, 2))))
     return remove_phases(kets)

@@ -19,7 +19,7 @@ from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.loop import LEVELS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.plans import SweepPlan
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_vectors
 from tmesh.fusion.density.gossip.sweeps import colour_links, round_weights
 from tmesh.fusion.density.thresholds import THRESHOLDS
@@ -63,7 +63,7 @@ class _Batch(NamedTuple):
 class GossipSmoother:
     """The schedule of a few sweeps, along links with `shares` (m,) of their agents' weights."""
 
-    def __init__(self, ends: IntArray, shares: FloatArray, agents: int, core: CountingCore) -> None:
+    def __init__(self, ends: IntArray, shares: FloatArray, agents: int, core: FusionCore) -> None:
         greatest = shares.max(initial=0) or 1.0
         weight_codes = round_weights(shares / greatest)
         used = np.flatnonzero(weight_codes < WEIGHTS)

@@ -20,7 +20,7 @@ from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.loop import LEVELS, plan_tangents
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.plans import SweepPlan
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import encode_frames, read_frames, rescale_qubits
 from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps
@@ -56,7 +56,7 @@ class _WeightedPlan(NamedTuple):
 class QubitGossip:
     """Runs sweeps on a core. A sweep takes one step on each link, for each of the three axes."""
 
-    def __init__(self, links: Links, core: CountingCore, traced: bool) -> None:
+    def __init__(self, links: Links, core: FusionCore, traced: bool) -> None:
         self._core = core
         self._agents = links.agents
         self._ends = links.ends

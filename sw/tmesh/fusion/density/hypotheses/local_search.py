@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.consistency import LinkWeights
 from tmesh.fusion.density.gluing.hyperedges import form_hyperedges
 from tmesh.fusion.density.gluing.modes import find_modes
@@ -44,7 +44,7 @@ class LocalSearch:
         weights: LinkWeights,
         noise: float,
         trusted: BoolArray,
-        core: CountingCore,
+        core: FusionCore,
     ) -> None:
         self._links = links
         self._weights = weights

@@ -8,7 +8,7 @@ gather at some agents more than they would by chance.
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.density.refinement.pruning import soften_tails
@@ -18,7 +18,7 @@ from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import hash_numbers
 
 
-def discount_noisy(links: Links, estimate: FrameEstimate, core: CountingCore) -> FrameEstimate:
+def discount_noisy(links: Links, estimate: FrameEstimate, core: FusionCore) -> FrameEstimate:
     """Fit the frames almost without the noisy agents, if there are enough of those."""
     kept = estimate.kept
     degrees = sum_weights(links.ends, kept, links.agents)

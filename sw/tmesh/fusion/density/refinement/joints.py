@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.sheaf.links import Links
@@ -27,7 +27,7 @@ def fit_parts(
     estimate: FrameEstimate,
     undisputed: BoolArray,
     weights: FloatArray,
-    core: CountingCore,
+    core: FusionCore,
 ) -> FrameEstimate:
     """Fit the frames to the kept links within each part that `undisputed` links (m,) hold together.
 

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gluing.hyperedges import Hyperedges, form_hyperedges
 from tmesh.fusion.density.gossip.smoother import GossipSmoother, apply_corrections, subtract_ends
 from tmesh.fusion.density.thresholds import THRESHOLDS
@@ -44,9 +44,7 @@ class Level(NamedTuple):
 class Hierarchy:
     """The levels of hyperedges above links with `ends` (2, m) and positive `weights` (m,)."""
 
-    def __init__(
-        self, agents: int, ends: IntArray, weights: FloatArray, core: CountingCore
-    ) -> None:
+    def __init__(self, agents: int, ends: IntArray, weights: FloatArray, core: FusionCore) -> None:
         self.levels: list[Level] = []
         while len(weights):
             adjacency = Adjacency.from_ends(agents, ends)
@@ -142,7 +140,7 @@ class Hierarchy:
 
 
 def fit_weighted(
-    links: Links, weights: FloatArray, frames: FloatArray, core: CountingCore
+    links: Links, weights: FloatArray, frames: FloatArray, core: FusionCore
 ) -> tuple[FloatArray, bool]:
     """Fit `frames` to all `links` by their positive `weights`; tell if they have settled."""
     if len(weights):

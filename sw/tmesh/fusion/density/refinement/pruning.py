@@ -10,7 +10,7 @@ from functools import partial
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.refinement.multigrid import Hierarchy
@@ -23,7 +23,7 @@ from tmesh.fusion.sheaf.links import Links
 def prune_wide_links(
     links: Links,
     triangles: Triangles,
-    core: CountingCore,
+    core: FusionCore,
     frames: FloatArray,
     inliers: BoolArray | None = None,
 ) -> FrameEstimate:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.gluing.levels import chain_rotations
 from tmesh.fusion.density.refinement.multigrid import Hierarchy, fit_weighted
@@ -27,7 +27,7 @@ class TrustedLinks(NamedTuple):
     weights: FloatArray  #: (m,): the inverse variances of all, in any unit
 
 
-def find_contradiction(links: Links, core: CountingCore) -> int | None:
+def find_contradiction(links: Links, core: FusionCore) -> int | None:
     """Return the link that fits worst, if the `links` contradict each other far beyond noise."""
     everything = TrustedLinks(np.ones(len(links), np.bool_), np.ones(len(links)))
     if not label_cycles(links, everything.marked).any():
@@ -45,7 +45,7 @@ def prune_untrusted_links(
     links: Links,
     trusted: TrustedLinks,
     confirmed: BoolArray,
-    core: CountingCore,
+    core: FusionCore,
     frames: FloatArray,
     inliers: BoolArray | None = None,
 ) -> FrameEstimate:

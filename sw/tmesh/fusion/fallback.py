@@ -1,0 +1,69 @@
+"""Runs a fusion on a core, and runs it again on `model` if that core refuses any of its calls."""
+
+import functools
+import logging
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from tmesh.core.config import DEFAULT_ENGINE, CoreConfig, core_config
+from tmesh.core.tensor.results import CapacityExceeded
+from tmesh.fusion.counting import FusionCore
+from tmesh.fusion.kind import Kind
+from tmesh.support.errors import InvalidInput, NotSupported
+
+if TYPE_CHECKING:
+    from tmesh.core.devices import TensorEngine
+
+Result = TypeVar("Result")
+
+log = logging.getLogger("tmesh.fallback")
+
+#: What each cause of a fallback says of the device.
+CAUSES = {"unsupported": "lacks a unit", "capacity": "lacks the room, or a number overflows"}
+
+
+def run_fusion(
+    kind: Kind[Any, Any, Any], device: "TensorEngine", fuse: Callable[[FusionCore], Result]
+) -> Result:
+    """Return what `fuse` computes on `device`, or else on `model`, which gives the same bits.
+
+    `fuse` must have no side effect, since it may run twice.
+    """
+    from tmesh.core.devices.software import open_model
+    from tmesh.core.devices.tolerance import suspend_tolerance
+
+    if device.is_closed:
+        raise InvalidInput("this core is closed")
+    cause = "unsupported"
+    if suits_kind(device.config, kind):
+        try:
+            with suspend_tolerance():
+                return fuse(FusionCore(device))
+        except NotSupported as refusal:
+            if device.connection is None:
+                raise
+            cause = "capacity" if isinstance(refusal, CapacityExceeded) else cause
+    model = open_model(kind.config or DEFAULT_ENGINE)
+    if device.connection is None:
+        return fuse(FusionCore(model))
+    _log_once(device.info.device, cause)
+    return fuse(FusionCore(model, fallback=cause))
+
+
+def suits_kind(config: CoreConfig, kind: Kind[Any, Any, Any]) -> bool:
+    """Tell whether a core has the number format and the units that a kind needs."""
+    if not (kind.opcodes or kind.config):
+        return True
+    design = core_config(kind.config or DEFAULT_ENGINE)
+    if config.f != design.f:
+        return False
+    if design.relax_lanes:
+        return config.relax_lanes > 0
+    if design.links:
+        return config.links > 0
+    return all(opcode.available(config) for opcode in kind.opcodes)
+
+
+@functools.cache
+def _log_once(device: str, cause: str) -> None:
+    log.warning("%s %s, so `model` fuses in its place, with the same bits", device, CAUSES[cause])
