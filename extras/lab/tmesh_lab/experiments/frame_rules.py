@@ -8,7 +8,7 @@ from unittest import mock
 
 import numpy as np
 
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip import closed_loop
 from tmesh.fusion.density.hypotheses.selection import ModelSelection
 from tmesh.fusion.density.thresholds import THRESHOLDS
@@ -99,4 +99,4 @@ def switch_off(rule: str | None) -> Iterator[None]:
 
 def skip_sweeps() -> contextlib.AbstractContextManager[Any]:
     """Return a context in which the solver runs no sweep, as if each U were the identity."""
-    return mock.patch.object(CountingCore, "run_plan", lambda _, __, qubits, ___: qubits)
+    return mock.patch.object(FusionCore, "run_plan", lambda _, __, qubits, ___: qubits)
