@@ -31,7 +31,7 @@ from tests.compat.checks.values import (
 )
 from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh.fusion import Value
 
 RECORD = RELEASED / "88a200c2"
@@ -140,7 +140,7 @@ def test_the_engines_model_gives_the_released_replies() -> None:
 
 @pytest.mark.slow
 def test_the_gateware_gives_the_released_replies() -> None:
-    with VerilatorDevice(ENGINE) as device:
+    with VerilatorConnection(ENGINE) as device:
 
         def execute(request: Any, answers: int) -> Any:
             return device._exchange(request, np.arange(len(request)) == len(request) - 1, answers)

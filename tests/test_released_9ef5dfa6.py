@@ -32,7 +32,7 @@ from tmesh.core.config import core_config
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.interface import device_info
+from tmesh.core.devices.engine import device_info
 from tmesh.core.isa import packets
 from tmesh.core.tensor.commands import split_argument
 from tmesh.core.tensor.golden import parallel_jacobi, sized_jacobi

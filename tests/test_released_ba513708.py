@@ -21,7 +21,7 @@ from tests.compat.checks.values import check_certificates, check_gossip_certific
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import Value
 
@@ -105,7 +105,7 @@ def test_an_engines_model_keeps_its_configuration_and_its_replies(engine):
 @pytest.mark.long_cases(engine=["ecpix5-tensor"])
 @pytest.mark.parametrize("engine", ENGINES)
 def test_an_engines_gateware_keeps_its_replies_ports_and_registers(engine):
-    with VerilatorDevice(engine) as device:
+    with VerilatorConnection(engine) as device:
 
         def execute(request, answers):
             return device._exchange(request, np.arange(len(request)) == len(request) - 1, answers)

@@ -19,7 +19,7 @@ from typer.testing import CliRunner
 import tmesh
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.cli import app, main
-from tmesh.core.devices.link import SerialDevice
+from tmesh.core.devices.link import SerialConnection
 from tmesh.core.isa.frames import Kind
 from tmesh.core.isa.packets import VERSION
 from tmesh.core.link import Decoder, Frame, encode
@@ -48,9 +48,9 @@ def tensor_board() -> Iterator[SimulatedBoard]:
 
 
 @pytest.fixture
-def device(board: SimulatedBoard) -> Iterator[SerialDevice]:
+def device(board: SimulatedBoard) -> Iterator[SerialConnection]:
     with tmesh.open_device(f"serial:{board.path}", "board", timeout=PATIENCE) as opened:
-        assert isinstance(opened, SerialDevice)
+        assert isinstance(opened, SerialConnection)
         yield opened
 
 
@@ -63,7 +63,7 @@ def directions(
 
 @pytest.mark.long
 def test_resident_states_are_those_of_the_model(
-    device: SerialDevice, board: SimulatedBoard
+    device: SerialConnection, board: SimulatedBoard
 ) -> None:
     rng = np.random.default_rng(1)
     r = directions(rng, 60)
@@ -169,7 +169,7 @@ def test_unplugged_in_the_middle(tmp_path: Path) -> None:
         unplug.join()
     with pytest.raises(tmesh.LinkError, match="not connected"):
         device.read()
-    assert isinstance(device, SerialDevice)
+    assert isinstance(device, SerialConnection)
     with pytest.raises(tmesh.LinkError, match="port"):
         device.reconnect()
     port.unlink()

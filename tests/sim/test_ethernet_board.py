@@ -6,7 +6,7 @@ import pytest
 import tmesh
 from tests.waiting import PATIENCE
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.link import UdpDevice
+from tmesh.core.devices.link import UdpConnection
 from tmesh.core.link import UdpTransport
 from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
@@ -48,7 +48,7 @@ def test_the_board_gives_the_bits_of_the_model(faulty, monkeypatch):
         SimulatedEthernetBoard(SMALL) as board,
         tmesh.open_device(board.device, SMALL, timeout=PATIENCE) as device,
     ):
-        assert isinstance(device, UdpDevice)
+        assert isinstance(device, UdpConnection)
         assert device.info.digest == board.digest
         for _ in range(2):
             np.testing.assert_array_equal(gossip(device), expected)

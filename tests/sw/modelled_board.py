@@ -12,7 +12,7 @@ import numpy as np
 
 from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.link import UdpDevice
+from tmesh.core.devices.link import UdpConnection
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.frames import Kind
 from tmesh.core.link.framing import Header
@@ -43,7 +43,7 @@ class ModelledBoard:
         self._engine, self._restarts = EngineModel(self.config), threading.Event()
         self._begin(0, None)
         self._is_computing, self._now, self._read_at = False, 0.0, time.monotonic()
-        self._links = mock.patch.object(UdpDevice, "_link_type", self._make_link)
+        self._links = mock.patch.object(UdpConnection, "_link_type", self._make_link)
 
     def __enter__(self):
         self._links.start()

@@ -8,7 +8,7 @@ import pytest
 
 import tmesh
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh_hw.boards.simulated_clocks import build_clocked_core, find_clock_ratio
 from tmesh_hw.digest import build_digest
 from tmesh_hw.export import simulation_verilog
@@ -76,7 +76,7 @@ def count_cycles(device: tmesh.Device) -> list[int]:
 @pytest.mark.long
 def test_stopping_the_clock_of_an_idle_relax_changes_no_bit_and_no_cycle() -> None:
     never_stopped = simulation_verilog(build_clocked_core(SMALL, build_digest(SMALL)), None)
-    expected = count_cycles(VerilatorDevice(SMALL, verilog=never_stopped))
+    expected = count_cycles(VerilatorConnection(SMALL, verilog=never_stopped))
     assert count_cycles(tmesh.open_device("verilator", SMALL)) == expected
 
 

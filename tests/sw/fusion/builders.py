@@ -4,7 +4,7 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh import Frames, Sensor, Sightings, open_device
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh_robots.poses.maps.gluing import Layout
 from tmesh_robots.poses.maps.survey import MapSurvey
@@ -15,7 +15,7 @@ ROUND = Sensor(metres=0.125, range_share=0, bearing_degrees=0)
 
 
 def open_core(config="ecpix5-map"):
-    return CountingCore(open_device("model", config))
+    return FusionCore(open_device("model", config))
 
 
 def shift(x, y=0, z=0):

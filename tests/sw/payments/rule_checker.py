@@ -33,7 +33,7 @@ from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.blocks import kind
 from tmesh.fusion.blocks.header import Tip
 from tmesh.fusion.blocks.report import BlockEvidence
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.payments.replica import Replica
 from tmesh.payments.roster import SwarmRoster
@@ -264,7 +264,7 @@ class Search:
     def _list_rows(self, section, honest_beliefs):
         """Run the stages on all rows of beliefs, and return each outcome with one of its rows."""
         rows = itertools.product(*[honest_beliefs] * section.honest, *[BELIEFS] * section.lying)
-        outcomes = kind.run_distinct(CountingCore(self.device), list(rows), TOLERATED)
+        outcomes = kind.run_distinct(FusionCore(self.device), list(rows), TOLERATED)
         return list({outcome: row for row, outcome in outcomes.items()}.items())
 
     # Marks of the new entries

@@ -11,7 +11,7 @@ from tmesh.core.config import core_config
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.interface import device_info
+from tmesh.core.devices.engine import device_info
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.tensor import norms
 from tmesh.core.tensor.golden.reference import dagger, partial_swap

@@ -10,7 +10,7 @@ import pytest
 
 import tmesh
 from tests.waiting import PATIENCE
-from tmesh.core.devices.link import UdpDevice
+from tmesh.core.devices.link import UdpConnection
 from tmesh.core.isa.frames import Kind
 from tmesh.core.link import DatagramLink, UdpTransport
 from tmesh.core.link.framing import Header
@@ -128,7 +128,7 @@ def test_a_silent_or_missing_board_is_one_line():
         silent.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         with pytest.raises(LinkError, match=rf"^udp:{address}: no answer within 0\.1 s$"):
-            UdpDevice(address, timeout=0.1)
+            UdpConnection(address, timeout=0.1)
         # The port stays ours, but the kernel now refuses datagrams from other senders.
         silent.connect(silent.getsockname())
         with pytest.raises(LinkError, match=f"^udp:{address}: Connection refused$"):

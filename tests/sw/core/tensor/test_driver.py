@@ -23,7 +23,7 @@ from tmesh.core.tensor.golden import fixed, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
 from tmesh.core.tensor.tuned import triangles
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.support.errors import EngineError
 from tmesh_lab.experiments import meshes
@@ -249,7 +249,7 @@ def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on
     a[::2] &= ~255  # these products have ties
     b[::2] &= ~127
     a[:4] = b[2:6] = ONE * np.eye(4)
-    core = CountingCore(engine)
+    core = FusionCore(engine)
     core.expect_mesh(agents)
     np.testing.assert_equal(core.run_compose(a, b), GOLDEN.run_compose(a, b))
     assert (core.operations["mac"], core.host_operations["mac"]) == (300, on_host)

@@ -13,7 +13,7 @@ from tmesh_sim.operands import integers, spectra
 @pytest.mark.parametrize("n", [2, 4])
 def test_every_spectrum_stays_within_the_typical_errors(n, f):
     limits = bounds.TYPICAL_SIZED_JACOBI[n]
-    largest, _ = sampled(n, f, 100, seed=f, arithmetic=2)
+    largest, _ = sampled(n, f, 100, seed=f)
     for kind, errors in largest.items():
         assert all(np.array(errors) < limits), (kind, errors)
 
@@ -31,7 +31,7 @@ def test_any_operand_is_either_solved_or_flagged():
     x = integers(np.random.default_rng(2), (2000, 4, 4, 2), 18)
     upper = np.triu(x[..., 0] + 1j * np.triu(x[..., 1], 1)) / 2**16
     exact = np.linalg.eigvalsh(upper, "U")
-    spectrum = jacobi.eigh(x, 16, vectors=True, arithmetic=2)
+    spectrum = jacobi.eigh(x, 16, vectors=True)
     flagged, norms = spectrum.saturated, np.abs(exact).max(axis=1)
     assert 100 < flagged.sum() < 1900
     assert flagged[norms > 3.001].all()
@@ -45,7 +45,7 @@ def test_any_operand_is_either_solved_or_flagged():
 def test_a_batch_has_any_shape(lead):
     x = np.zeros((*lead, 4, 4, 2), dtype=np.int64)
     x[..., 0] = np.diag([4, 1, 3, 2]) << 12
-    spectrum = jacobi.eigh(x, 16, vectors=True, arithmetic=2)
+    spectrum = jacobi.eigh(x, 16, vectors=True)
     assert spectrum.vectors.shape == x.shape
     wanted = np.broadcast_to(np.arange(1, 5) << 12, (*lead, 4))
     np.testing.assert_array_equal(jacobi.to_format(spectrum.values, 16)[0], wanted)

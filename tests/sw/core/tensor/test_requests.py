@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tests.sw.modelled_board import ModelledBoard
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.link import DatagramDevice
+from tmesh.core.devices.link import DatagramConnection
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.commands import Command
 from tmesh.core.tensor.golden import loop
@@ -165,7 +165,7 @@ def test_lost_and_repeated_datagrams_change_no_bit_of_a_request():
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = BadNetwork(board.core, config.clock_hz, rate=0.15, seed=0)
         options = {"timeout": 0.1, "patience": 2e-4, "clock": lambda: network.now}
-        with DatagramDevice("board", lambda: network, config, **options) as device:
+        with DatagramConnection("board", lambda: network, config, **options) as device:
             for seed in range(4):
                 assert_golden_bits(device, draw_request(seed, agents=20, links=90))
             assert not device.fallbacks

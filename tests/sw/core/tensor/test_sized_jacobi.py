@@ -79,7 +79,7 @@ def test_the_engines_limit_covers_a_matrix_with_an_isolated_first_row():
     x = np.zeros((4, 4, 2), np.int64)
     x[range(4), range(4), 0] = -131027, -52903, -86188, 7985
     x[[0, 1, 1, 2], [1, 2, 3, 3]] = (0, 1), (43528, 40123), (78372, 68617), (78892, -2012)
-    values = jacobi.eigh(x, 16, vectors=False, arithmetic=2).values / 64
+    values = jacobi.eigh(x, 16, vectors=False).values / 64
     error = abs(values - np.linalg.eigvalsh(x @ [1, 1j], "U")).max()
     assert 1.9 < error < bounds.INNER_EIGENVALUE[4]
 
@@ -96,7 +96,7 @@ def test_a_search_stays_within_the_limits(n, f):
 def test_the_engines_sizes_have_its_bits(n, vectors):
     x = draw_solver_inputs(np.random.default_rng(n), 500, n, 16)
     sized = sized_jacobi.eigh(x, 16, vectors=vectors)
-    engine = jacobi.eigh(x, 16, vectors=vectors, arithmetic=2)
+    engine = jacobi.eigh(x, 16, vectors=vectors)
     np.testing.assert_equal(vars(sized), vars(engine))
 
 

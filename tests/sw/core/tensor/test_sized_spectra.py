@@ -30,7 +30,7 @@ def test_model_has_the_bits_of_the_sized_solver_in_any_batch(n, f):
     raw = np.concatenate([*(spectra(rng, 8, n, f) | draw_structured(rng, 8, n, f)).values()])
     x = raw @ [1, 1j] / 2**f
     whole, short = (sized_jacobi.eigh(raw, f, vectors=vectors) for vectors in (True, False))
-    device = ModelDevice(tmesh.CoreConfig(f=f, arithmetic=2))
+    device = ModelDevice(tmesh.CoreConfig(f=f))
     for rows in slice(None), slice(0), slice(None, None, 13), 9:
         values, vectors = device.eigh(x[rows])
         np.testing.assert_equal(values * 2**f, np.rint(whole.values[rows] / 64))

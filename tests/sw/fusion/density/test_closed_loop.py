@@ -13,7 +13,7 @@ import tmesh
 from tests.sw.fusion.density.meshes import build_links, draw_lies, list_pairs, measure_links
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.fusion import collapse, encode_evidence
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import check_triangles
 from tmesh.fusion.density.cycles.weighing import weigh_triangles
 from tmesh.fusion.density.hypotheses.selection import HypothesisScorer
@@ -55,7 +55,7 @@ def test_the_sheaf_check_weighs_each_triangle_once(agents):
     graph.remove_edges_from([(0, 1), (2, 5)])
     pairs = list_pairs(graph)
     rotations, _ = measure_links(pairs, draw_lies(len(pairs), 0.15), noise=2)
-    links, core = build_links(pairs, rotations), CountingCore(tmesh.open_device("model", ENGINE))
+    links, core = build_links(pairs, rotations), FusionCore(tmesh.open_device("model", ENGINE))
     triangles = weigh_triangles(links, core.quantise(links.rotations), core)
 
     number = {pair: row for row, pair in enumerate(map(tuple, pairs.tolist()))}
@@ -201,7 +201,7 @@ def test_a_mesh_beyond_the_loop_gets_its_frames_from_sweeps(case):
     pairs = np.vstack([pairs, pairs[:1]]) if case == "parallel" else pairs
     rotations, truth = measure_links(pairs, 90 * (np.arange(len(pairs)) == len(pairs) - 1))
     trusted = np.arange(len(pairs)) < (case == "trusted")
-    with mock.patch.object(CountingCore, "run_program") as loop:
+    with mock.patch.object(FusionCore, "run_program") as loop:
         found = tmesh.find_frames(pairs, rotations, trusted=trusted)
     assert (loop.called, found.backed, found.granted.all()) == (False, True, True)
     assert np.flatnonzero(~found.kept).tolist() == [len(pairs) - 1]

@@ -14,7 +14,7 @@ from tests.sw.fusion.transactions.oracle import check_ruling
 from tests.sw.fusion.transactions.test_promises import SEED, draw_beliefs
 from tmesh import open_device
 from tmesh.core.devices.model import GoldenDevice
-from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.stages import VERDICTS, run_batch
 
 LARGE = "ecpix5-tensor"
@@ -33,7 +33,7 @@ def draw_batch(transactions, witnesses):
 
 
 def judge(beliefs, device=None, faults=None):
-    core = CountingCore(device or open_device("model", LARGE))
+    core = FusionCore(device or open_device("model", LARGE))
     return run_batch(core, beliefs, (beliefs.shape[1] - 1) // 3 if faults is None else faults)
 
 
@@ -88,7 +88,7 @@ def test_an_empty_batch_has_empty_results():
 
 
 def test_equal_rows_all_pass_through_the_core():
-    one, many = (CountingCore(open_device("model", LARGE)) for _ in range(2))
+    one, many = (FusionCore(open_device("model", LARGE)) for _ in range(2))
     run_batch(one, np.ones((1, 4)), 1)
     run_batch(many, np.ones((300, 4)), 1)
     assert all(one.operations.values())

@@ -10,7 +10,7 @@ from tests.sw.simulation.swarm.faulty_cores import open_switched_core, switch_fa
 from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.entropy import SpectrumWriter
@@ -51,14 +51,14 @@ def expected() -> SectionResult:
 
 
 @pytest.fixture(scope="module")
-def core() -> Iterator[VerilatorDevice]:
+def core() -> Iterator[VerilatorConnection]:
     with open_switched_core(GOSSIP.config, [*FAULTS.values(), *LOOP_FAULTS.values()]) as device:
         yield device
 
 
 @pytest.mark.slow
 def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
-    core: VerilatorDevice, expected: SectionResult
+    core: VerilatorConnection, expected: SectionResult
 ) -> None:
     """One test has all faults, so that parallel workers build the simulator only once."""
     right = expected.certificates[0].verdict
