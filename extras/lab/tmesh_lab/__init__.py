@@ -1,1 +1,1 @@
-"""The project's own measurements and baselines. `tmesh measure` and `tmesh check` load them."""
+"""The project's own measurements and baselines. `tmesh measure` loads them."""

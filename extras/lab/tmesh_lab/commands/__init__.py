@@ -1,1 +1,1 @@
-"""The commands under `tmesh measure` and `tmesh check`, one in each file."""
+"""The commands under `tmesh measure`, one in each file."""

@@ -224,3 +224,14 @@ ORACLES: Sequence[Oracle] = (
         lambda seed: _end("HotStuff-2", 1, 100, seed).depth,
     ),
 )
+
+
+def report() -> int:
+    """Print a row for each oracle. Return the exit status: 1 if any fails, else 0."""
+    print(HEAD)
+    has_failed = False
+    for oracle in ORACLES:
+        result = measured(oracle)
+        print(row(result), flush=True)
+        has_failed |= not result.holds
+    return int(has_failed)

@@ -8,7 +8,7 @@ import pytest
 from tests.sw.modelled_board import ModelledBoard, flip_bit
 from tests.waiting import PATIENCE
 from tmesh.cli import main
-from tmesh.core.devices import open_device, self_test
+from tmesh.core.devices import self_test
 from tmesh.core.isa.commands import Command
 
 
@@ -21,15 +21,15 @@ def list_wrong(output):
     return [line.removesuffix("WRONG").strip() for line in output.splitlines() if "WRONG" in line]
 
 
-@pytest.mark.long_cases(config=["ecpix5", "ulx3s-85f"])
 @pytest.mark.usefixtures("_one_size")
-@pytest.mark.slow_cases(config=["ecpix5-trail"])
-@pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5", "ulx3s-85f", "ecpix5-trail"])
+@pytest.mark.slow_cases(config=["ecpix5-trail", "ecpix5-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5-trail", "ecpix5-tensor"])
 def test_the_check_sends_every_command_of_a_board(config, capsys):
     with ModelledBoard(config) as board:
         assert main(["check", "board", board.device]) == 0
-    assert set(board.commands) == set(Command.of(board.config))
-    assert capsys.readouterr().out.startswith(f"{board.device}: {config}, arithmetic")
+    unchecked = set(Command.of(board.config)) - set(board.commands)
+    assert unchecked <= {Command.SOLVE_STATES}  # the self-test has no check of it
+    assert capsys.readouterr().out.startswith(f"{board.device}: {config}\n")
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_the_check_sends_every_command_of_a_board(config, capsys):
 def test_the_name_of_the_boards_other_design_is_refused(built, named, capsys):
     with ModelledBoard(built) as board:
         assert main(["check", "board", board.device, "--config", named]) == 2
-    assert f"RELAX, so it is no {named}; leave out --config" in capsys.readouterr().err
+    assert "unit RELAX; config must be that of the board" in capsys.readouterr().err
 
 
 #: A configuration, a command, the integer of its replies that has a wrong bit, and the check.
@@ -53,17 +53,10 @@ PLANTED = [
     ("ecpix5-trail", Command.READ_SLOTS, 6, "RELAX"),
     ("ecpix5-trail", Command.READ_LOSSES, 6, "RELAX"),
     ("ecpix5-tensor", Command.WEIGH, 6, "WEIGH"),
-    ("ecpix5", Command.READ_QUBIT, 2, "SWEEP"),
-    ("ecpix5", Command.SWEEP, 1, "SWEEP"),  # EVOLVE would redo the sweep
-    ("ulx3s-85f-gossip", Command.UPDATE, 5, "UPDATE"),
-    ("ulx3s-85f-gossip", Command.INTERFERE, 5, "INTERFERE"),
-    ("ulx3s-85f-gossip", Command.OBSERVE, 2, "OBSERVE"),
-    ("ulx3s-85f-gossip", Command.AUDIT, 1, "AUDIT"),
-    ("ulx3s-85f-gossip", Command.INTERFERE, 0, "INTERFERE"),  # a refusal
+    ("ecpix5-tensor", Command.WEIGH, 0, "WEIGH"),  # a refusal
 ]
 
 
-@pytest.mark.long_cases(config=["ecpix5", "ulx3s-85f-gossip"])
 @pytest.mark.usefixtures("_one_size")
 @pytest.mark.slow_cases(command=[row[1] for row in PLANTED[1:]])
 @pytest.mark.parametrize(("config", "command", "integer", "name"), PLANTED)
@@ -109,24 +102,16 @@ def test_a_wrong_bit_that_stays_on_the_chip_fails_its_command(command, capsys):
     assert list_wrong(capsys.readouterr().out) == [command.name]
 
 
-@pytest.mark.slow
-@pytest.mark.usefixtures("_one_size")
-@pytest.mark.parametrize("is_old", [False, True])
-def test_a_tensor_engine_passes_with_the_newer_commands_and_without(is_old, capsys, monkeypatch):
-    if is_old:
-        monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0)
-        monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_TILES", 0)
+@pytest.mark.parametrize("flag", ["TENSOR_HAS_LOOP", "TENSOR_HAS_TILES"])
+def test_a_tensor_engine_without_the_newer_commands_is_refused(flag, capsys, monkeypatch):
+    monkeypatch.setattr(f"tmesh.core.isa.identity.{flag}", 0)
     with ModelledBoard("ecpix5-tensor") as board:
-        assert main(["check", "board", board.device]) == 0
-        with open_device(board.device) as device:  # as a node checks it
-            assert all(check.run(device).is_right for check in self_test.list_checks(device.config))
-    newer = {Command.PURIFY, Command.PUT_THRESHOLDS, Command.WEIGH, Command.TILES}
-    assert newer & set(board.commands) == (set() if is_old else newer)
-    assert capsys.readouterr().out.count("not in this older bitstream") == 3 * is_old
+        assert main(["check", "board", board.device]) == 2
+    assert "the bitstream is retired" in capsys.readouterr().err
 
 
 def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("tmesh_lab.commands.board.TIMEOUT", 0.1)
+    monkeypatch.setattr("tmesh.cli.check_board.TIMEOUT", 0.1)
     with ModelledBoard() as board:
         board.is_silent = True
         for device in (board.device, f"serial:{tmp_path / 'port'}", "model"):
@@ -137,9 +122,11 @@ def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
     assert no_board == "tmesh: device must be serial:PATH, udp:HOST or pynq:BITSTREAM, not 'model'"
 
 
-@pytest.mark.long_cases(config=["icebreaker", "ecpix5-map", "ecpix5-trail"])
+@pytest.mark.long_cases(config=["ulx3s-25f-tensor", "ecpix5-map", "ecpix5-trail"])
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map", "ulx3s-25f-trail", "ecpix5-trail"])
+@pytest.mark.parametrize(
+    "config", ["ulx3s-25f-tensor", "ecpix5-map", "ulx3s-25f-trail", "ecpix5-trail"]
+)
 def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
     from tmesh_sim.board import SimulatedBoard
     from tmesh_sim.ethernet_board import SimulatedEthernetBoard
@@ -154,6 +141,6 @@ def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     print(done.stdout)
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout.startswith(f"{board.device}: {config}, arithmetic")
+    assert done.stdout.startswith(f"{board.device}: {config}\n")
     assert f"build {board.digest}" in done.stdout
     assert ("RELAX" in done.stdout) == config.endswith("trail")

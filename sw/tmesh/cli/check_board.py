@@ -44,9 +44,6 @@ def board(
         )
     try:
         with open_core(device, config, timeout=TIMEOUT) as opened:
-            if opened.has_relax != bool(opened.config.relax_lanes):  # they share their identity
-                cause = f"the board {'has' if opened.has_relax else 'lacks'} RELAX"
-                raise InvalidInput(f"{cause}, so it is no {config}; leave out --config")
             wrong = _print_table(opened)
     except (TakenOver, WrongWordSize):
         raise
@@ -65,12 +62,9 @@ def _print_table(device: "TensorEngine") -> list[str]:
 
     info, wrong = device.info, []
     name = next((name for name in CONFIGS if CONFIGS[name] == info.config), "a variant")
-    console.print(f"{info.device}: {name}, arithmetic {info.config.arithmetic}")
+    console.print(f"{info.device}: {name}")
     console.print(f"build {info.digest}\n\n{'command':25}{'verdict':7}{'rate':>13}")
     for check in list_checks(device.config):
-        if not check.applies_to(device):
-            console.print(f"{check.name:25}not in this older bitstream; the host computes it")
-            continue
         outcome = _run_growing(check, device)
         if outcome.is_right:
             rate = outcome.operations / outcome.seconds
