@@ -22,9 +22,6 @@ help:
 
 ##@ Try it
 
-# Runs two targets on two cores. Under `make -j`, they share its jobs instead.
-SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
-
 GOSSIP := $(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
 
 run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a ledger across a split (2 min)
@@ -44,15 +41,12 @@ mission: $(VENV)/.run ## the application: eight drones keep track, and two of th
 test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (5 min)
 	$(PYTEST) -m commission
 
-sim: setup ## the cocotb benches of the core (5 min); ALL=1 for those of every design (25 min), ONLY=relax for those with that word
-	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--present)) $(ARGS)
+sim: setup ## the cocotb benches of the core (5 min); ALL=1 adds further sizes and the robots' units (25 min), ONLY=relax for those with that word
+	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--core)) $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
-bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail (35 min), or of one BOARD=ecpix5-tensor (1 h); see docs/boards.md
-	@$(MAKE) $(SIDE_BY_SIDE) $(addprefix bitstream-,$(or $(BOARD),ulx3s-25f-tensor ulx3s-25f-trail))
-
-bitstream-%: fpga
-	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
+bitstream: fpga ## the bitstream of ulx3s-25f-tensor (30 min), or of another BOARD=ecpix5-tensor (1 h); see docs/boards.md
+	PYTHONHASHSEED=0 $(TMESH) bitstream "$(or $(BOARD),ulx3s-25f-tensor)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
 # ARGS has further options.
 verilog: $(VENV)/.run ## Verilog with AXI ports, of the tensor engine, a BLOCK=tensor-mac, or another CONFIG=ulx3s-25f-tensor
@@ -127,7 +121,7 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 slow: setup ## all other tests that CI runs: further cases, nodes, poses, releases and the lab
 	$(PYTEST) -m "not commission and not long"
 
-synthesis: setup fpga ## synthesise the two designs of `make bitstream` without routing, and check that they fit
+synthesis: setup fpga ## synthesise ulx3s-25f-tensor and ulx3s-25f-trail without routing, and check that they fit
 	$(RUN) $(BIN)/python -m pytest -q -rP tests/hw/synthesis/test_trail_board.py
 
 check: lint test docs slow ## lint, test, docs and slow
@@ -147,7 +141,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 
 ##@ Check further, outside CI
 
-long: setup ## further cases, formats, vendors and boards, the numerics and slow tests of poses, and the older engines
+long: setup ## further cases, formats, vendors and boards, and the numerics and slow tests of poses
 	$(PYTEST) -m long
 
 # SEED draws the changes. ONLY="consensus tensor queue" names packages and blocks. Fails if under FLOOR % are noticed.
