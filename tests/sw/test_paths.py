@@ -22,8 +22,8 @@ def test_tables_and_campaigns_load_from_strings() -> None:
     assert read_questions(["labels.csv"], ReadOptions())[0].kind == "choice"
     write_text("mesh.csv", "source,target\n0,1\n")
     assert read_edges("mesh.csv").pairs.tolist() == [[0, 1]]
-    campaign = Path(__file__).parents[1] / "released" / "c4705b8" / "campaign.toml"
-    assert Study.load(str(campaign)).folder == campaign.parent
+    write_text("campaign.toml", "seeds = 2\n")
+    assert Study.load("campaign.toml").folder.samefile(".")
 
 
 def test_a_swarm_is_made_loaded_and_saved_with_strings() -> None:

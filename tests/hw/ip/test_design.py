@@ -18,7 +18,7 @@ from tmesh_hw.ip.registers import REGISTERS
 from tmesh_sim.exports import PACKED
 from tmesh_sim.toolchain import verilator_environment
 
-EXAMPLE = Path(__file__).parents[3] / "examples" / "verilog" / "eigensolver_tb.v"
+EXAMPLE = Path(__file__).parents[3] / "examples" / "core" / "verilog" / "eigensolver_tb.v"
 
 
 @pytest.fixture(scope="module")

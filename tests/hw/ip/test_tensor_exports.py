@@ -102,12 +102,6 @@ def test_a_sheet_states_the_cells_and_the_clock_after_routing():
     assert re.search(r"MHz \|\n.*\n(\| [\d,]+ ){5}\|", FILES["md"](design))
 
 
-def test_an_older_block_points_to_its_successor(tmp_path, capsys):
-    main(["verilog", "partial-trace width=4 keep=0", "--name=old", f"--folder={tmp_path}"])
-    for text in capsys.readouterr().err, (tmp_path / "old.md").read_text("utf-8"):
-        assert "tensor-partial-trace" in text
-
-
 @pytest.mark.parametrize("name", ["ulx3s-25f-tensor", "ecpix5-tensor"])
 def test_the_header_packs_like_the_host_and_the_sheet_has_each_command(name, tmp_path):
     design = Design("e", "", "", [], 1e8, config=CONFIGS[name])

@@ -10,7 +10,7 @@ import pytest
 
 from tmesh.cli import main
 
-EXAMPLES = Path(__file__).parents[3] / "examples"
+EXAMPLES = Path(__file__).parents[3] / "examples" / "protocol"
 Capture = pytest.CaptureFixture[str]
 
 

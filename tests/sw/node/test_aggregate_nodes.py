@@ -92,7 +92,7 @@ async def test_restarted_nodes_keep_an_aggregate_lock(tmp_path, monkeypatch):
     await commit_without_certificate(folders, "pad", EAST, monkeypatch)
     async with running(folders) as nodes:
         results = await decide_all(nodes, "pad", WEST)
-    assert {(result.label, result.vote.epoch) for result in results} == {("east", 1)}
+    assert {(result.label, result.epoch) for result in results} == {("east", 1)}
 
 
 @simulated

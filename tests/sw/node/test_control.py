@@ -26,7 +26,7 @@ from tmesh.support.errors import FileError, InvalidInput, LinkError
 
 from .swarms import EAST, WEST, Air, make_swarm, running, simulated
 
-EXAMPLE = Path(__file__).parents[3] / "examples" / "decide.cpp"
+EXAMPLE = Path(__file__).parents[3] / "examples" / "protocol" / "decide.cpp"
 
 
 def is_serving(client):
@@ -205,7 +205,7 @@ def test_bad_evidence_gets_one_line(tmp_path, run_command, words, reason):
     assert reason in line
 
 
-@pytest.mark.parametrize(("config", "on_board"), [("default", True), ("icebreaker", False)])
+@pytest.mark.parametrize(("config", "on_board"), [("ecpix5-tensor", True), ("icebreaker", False)])
 @simulated
 async def test_a_board_fuses_unless_it_lacks_matrices(
     tmp_path, monkeypatch, caplog, config, on_board

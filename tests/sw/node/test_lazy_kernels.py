@@ -32,7 +32,7 @@ def loads(monkeypatch):
     run_inline = InlineClock.run_in_executor
 
     def run(loop, executor, function, *arguments):
-        if getattr(function, "func", None) is not warm_up._compile_geometry:
+        if function is not warm_up._compile_geometry:
             return run_inline(loop, executor, function, *arguments)
         starts.append(loop.time())
         future = loop.create_future()
@@ -63,7 +63,7 @@ async def test_nodes_load_before_they_sign_and_pay_meanwhile(tmp_path, monkeypat
         await nodes[0].ledger.pay(2, "credit", to=1)
         assert now() < start + 5
         certificates = await calls
-    assert {each.verdict.digest[:8].hex() for each in certificates} == {SAMPLES[sample].digests[-1]}
+    assert {each.verdict.digest[:8].hex() for each in certificates} == {SAMPLES[sample].digest}
     assert not any(each.late for each in certificates)
     assert len(loads) == len(evidence)
     assert min(signed) >= start + LOAD_SECONDS

@@ -76,7 +76,7 @@ async def test_a_node_catches_up_on_a_map_with_hundreds_of_the_longest_names(tmp
         stated = [world.sight(agent, [*range(12), *names[agent]]) for agent in range(11)]
         first, *_ = await decide_all(nodes, "where", stated)
         async with running(folders[11:]) as (late,):
-            fetched = await late.final(late.decision("where"))
+            fetched = await late.final("where")
     assert (fetched.verdict, len(fetched.value.landmarks)) == (first.verdict, 11 * 53)
     world.check(fetched.value, 0, world.points)
 

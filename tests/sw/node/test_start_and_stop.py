@@ -18,7 +18,7 @@ from tmesh.support.errors import LinkError
 
 from .links import find_free_port
 
-UNIT = Path(__file__).parents[3] / "examples" / "tmesh-node.service"
+UNIT = Path(__file__).parents[3] / "examples" / "protocol" / "tmesh-node.service"
 
 
 @contextlib.contextmanager

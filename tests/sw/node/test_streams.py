@@ -150,7 +150,7 @@ async def test_a_stream_goes_on_when_a_newcomer_replaces_a_member(tmp_path):
     assert (tick.generation, tick.estimate.witnesses, list(after.value)) == (1, 4, [7])
     for certificate in (before, after):
         certificate.verify(Home(newcomer).swarm.geneses)
-    with pytest.raises(NotSupported, match="only the members"):
+    with pytest.raises(NotSupported, match="has left its swarm"):
         await anext(streams[3])
     for task in tasks:
         task.cancel()

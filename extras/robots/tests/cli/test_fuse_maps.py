@@ -11,7 +11,7 @@ import pytest
 from tmesh.cli import main
 
 EXAMPLES = Path(__file__).parents[4] / "examples"
-SIGHTINGS = EXAMPLES / "sightings.csv"
+SIGHTINGS = EXAMPLES / "robots" / "sightings.csv"
 
 #: The world from which the example was drawn: x, y, and an agent's heading in degrees.
 TRUTH = {

@@ -25,7 +25,7 @@ from tests.public_data import find_data
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, read_trails
 
-EXAMPLE = Path(__file__).parents[4] / "examples" / "trails.csv"
+EXAMPLE = Path(__file__).parents[4] / "examples" / "robots" / "trails.csv"
 
 
 @pytest.fixture(autouse=True)

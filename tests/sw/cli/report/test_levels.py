@@ -10,7 +10,7 @@ from tmesh_robots.cli.fused_trails import FusedTick, build_record, format_csv
 from tmesh_robots.cli.fused_trails_summary import format_summary
 from tmesh_robots.cli.levels import format_level, summarise_levels
 
-EXAMPLE = Path(__file__).parents[4] / "examples" / "trails.csv"
+EXAMPLE = Path(__file__).parents[4] / "examples" / "robots" / "trails.csv"
 
 
 def test_a_level_is_rounded_up_unless_it_is_exact() -> None:

@@ -18,7 +18,7 @@ from tmesh.core.link.dma import FPGA_LOCK
 from tmesh.support.extras import suggest_install
 
 ROOT = Path(__file__).parents[4]
-UNIT = ROOT / "examples" / "tmesh-node.service"
+UNIT = ROOT / "examples" / "protocol" / "tmesh-node.service"
 PAGE = (ROOT / "docs/hardware/soc.md").read_text(encoding="utf-8")
 (DROP_IN,) = re.findall(r"```ini\n(.*?)```", PAGE, re.DOTALL)
 

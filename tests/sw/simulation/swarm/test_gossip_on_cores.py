@@ -106,9 +106,9 @@ def test_any_design_gives_the_same_certificate(config: str, expected: SectionRes
     assert result.certificates[0].encoded == expected.certificates[0].encoded
 
 
-@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5", "ulx3s-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
 def test_the_gossip_runs_beside_any_board(config: str, expected: SectionResult) -> None:
     with ModelledBoard(CONFIGS[config]) as board:
         result = tmesh.run(GOSSIP.varied(device=board.device))
     assert result.certificates[0].encoded == expected.certificates[0].encoded
-    assert (result.host_operations == result.operations) == (config == "ulx3s-tensor")
+    assert result.host_operations != result.operations

@@ -19,7 +19,6 @@ from tmesh.simulation.network import Channel, Mesh, RadioNetwork, Topology
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.world import SectionWorld
-from tmesh.support.errors import InvalidInput
 
 AGGREGATE = {"rules": {"aggregate": True}, "stand_in": True}
 
@@ -41,11 +40,6 @@ def test_a_grid_certifies_the_favourite_of_the_majority(radio):
     result = tmesh.run(make_scenario(channel=radio, majority=0.8))
     assert (result.decided, result.answers[0].value) == (1, "0")
     result.answers[0].certificate.verify(result.genesis)
-
-
-def test_rounds_refuses_a_shared_radio():
-    with pytest.raises(InvalidInput, match="channel: a shared radio needs"):
-        Scenario(channel="802.11")
 
 
 def test_the_bytes_on_air_include_the_headers_of_the_radio():
