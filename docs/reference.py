@@ -113,7 +113,7 @@ def campaign() -> Iterator[str]:
     yield "\n## Results\n"
     yield "A line of the results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
-    yield "\nWith a `[question]`, `followed` means that"
+    yield "\n`followed` means that"
     yield "every answer with a truth is [right](../protocol/simulator.md#questions)."
     yield "Each question adds these"
     yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"

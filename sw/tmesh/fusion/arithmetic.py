@@ -15,6 +15,4 @@ def check_arithmetic(arithmetic: int | None) -> None:
     if arithmetic is None:
         return
     if checks.integer("arithmetic", arithmetic, 1, ARITHMETIC) < ARITHMETIC:
-        log.warning(
-            "arithmetic %d is retired, so the results are those of %d", arithmetic, ARITHMETIC
-        )
+        log.warning("tmesh: arithmetic %d is retired, and has no effect; drop it", arithmetic)

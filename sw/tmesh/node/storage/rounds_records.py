@@ -40,7 +40,7 @@ def describe_record(record: bytes) -> str:
         signed, proof = _read_pair(record)
         votes = [Vote.checked(*array("vote", vote, 4)[:3]) for vote in array("votes", signed)]
         parts = [f"{vote.act.name.lower()} {vote.outcome} in epoch {vote.epoch}" for vote in votes]
-        content = ", ".join([*parts, "with a proof"] if proof else parts)
+        content = ", ".join([*parts, "a quorum's proof"] if proof else parts)
     return f"{record[1:_HEAD_BYTES].hex()[:16]}: {kind} {content}"
 
 
