@@ -22,7 +22,7 @@ def test_tables_and_campaigns_load_from_strings() -> None:
     assert read_questions(["labels.csv"], ReadOptions())[0].kind == "choice"
     write_text("mesh.csv", "source,target\n0,1\n")
     assert read_edges("mesh.csv").pairs.tolist() == [[0, 1]]
-    write_text("campaign.toml", "seeds = 2\n")
+    write_text("campaign.toml", "[vary]\nagents = [4]\n")
     assert Study.load("campaign.toml").folder.samefile(".")
 
 
