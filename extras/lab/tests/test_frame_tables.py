@@ -1,4 +1,4 @@
-"""The tables of frames: their scores, their peers, and the switches of their ablations."""
+"""The tables of frames: their scores and their peers."""
 
 import cProfile
 
@@ -10,11 +10,9 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tmesh.cli import main
-from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs, lie_tables, wide_tables
+from tmesh_lab.experiments import frame_peers, lie_tables, wide_tables
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
-from tmesh_lab.experiments.frame_rules import WIDE_RULES
 from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
-from tmesh_lab.experiments.meshes import draw_mesh
 from tmesh_lab.experiments.peer_filters import PeerMesh
 from tmesh_lab.experiments.solvers import solve_least_squares
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
@@ -84,14 +82,6 @@ def test_the_table_lies_counts_the_search_that_saves_a_run(monkeypatch):
     assert (host["runs"], host["runs with a search"], host["runs that the search won"]) == (2, 1, 1)
 
 
-@pytest.mark.parametrize("rule", frame_tables.RULES)
-def test_an_easy_mesh_needs_no_single_rule(rule):
-    trial = MeshTrial(draw_mesh(6, 0, 1, "deceive-one"))
-    with frame_tables.switch_off(rule):
-        frames = tmesh.fuse(trial.evidence).value
-    assert trial.measure_errors(frames).max() < 3
-
-
 def test_a_view_graph_is_scored_after_an_alignment_that_ignores_an_outlier(tmp_path):
     truth, (i, j) = Rotation.random(6, rng=0), np.triu_indices(6, 1)
     known = truth.as_matrix() * (np.arange(6) < 5)[:, None, None]
@@ -107,22 +97,6 @@ def test_a_view_graph_is_scored_after_an_alignment_that_ignores_an_outlier(tmp_p
 def test_a_missing_view_graph_gets_one_line(tmp_path, capsys):
     assert main(["measure", "fusion", "graphs", "--graph", str(tmp_path)]) == 2
     assert "no view graph" in capsys.readouterr().err
-
-
-def test_the_table_gossip_finds_the_frames_of_five_agents(monkeypatch):
-    monkeypatch.setattr(gossip_runs, "SWARMS", {"five": {}})
-    (row,) = gossip_runs.measure_gossip(range(1))
-    assert (row["runs off"], row["runs with two certificates"]) == (0, 0)
-    assert 0 < row["RMSE, °"] < 3
-
-
-@pytest.mark.parametrize("rule", WIDE_RULES)
-def test_an_easy_wide_mesh_needs_no_single_rule(rule):
-    mesh = draw_wide_mesh("square", 100, "deceive-one", 0.05, 0)
-    with frame_tables.switch_off(rule):
-        found = tmesh.find_frames(mesh.pairs, mesh.rotations)
-    score = mesh.score_frames(found.frames, found.granted)
-    assert (score.is_off, score.framed > 0.9) == (False, True)
 
 
 def test_sparse_least_squares_equal_dense_ones_and_expose_one_turned_agent():

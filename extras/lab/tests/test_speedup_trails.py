@@ -1,17 +1,11 @@
-"""`tmesh measure speedup` for trails: its peers are right, and its boards cannot cheat."""
+"""The Levenberg–Marquardt solver in C, a peer of `tmesh measure trail speed`, is right."""
 
 import dataclasses
-import json
-import math
-import shutil
 
 import numpy as np
 import pytest
 from scipy.optimize import least_squares
 
-from tmesh.cli.main import main
-from tmesh.support.errors import SimulationError, ToolError
-from tmesh_lab.experiments.trails import race, small_core, workload
 from tmesh_lab.experiments.trails.cases import to_graph
 from tmesh_lab.experiments.trails.peers import HUBER_WIDTH, Marquardt, RigidTrails
 from tmesh_robots.simulation.flights import draw_flight
@@ -57,50 +51,3 @@ def test_marquardt_reaches_the_minimum_that_scipy_finds_from_the_truth():
 def test_a_start_of_marquardt_does_not_depend_on_how_many_follow():
     peer = Marquardt(to_graph(draw_flight(5, 0)), np.random.default_rng(0))
     assert np.array_equal(peer.run(19)[0], peer.run(50)[0][:19])
-
-
-def test_the_headline_refers_to_the_fastest_peer():
-    step = {race.C: 1.0, race.MODEL: 3.0, race.BOARD: 2.0}
-    search = {race.C: 4.0, race.MARQUARDT: 2.0, race.MODEL: 6.0, race.BOARD: 8.0}
-    right, fusion = dict.fromkeys(search, 32), {race.MODEL: 20.0, race.BOARD: 10.0}
-    cycles = dict(zip(race.SWEEPS, (60, 5, 5, 5), strict=True)) | {"transfers": 25}
-    rows = race.Race(8, step, step, search, right, 32, fusion, 5.0, cycles).tabulate(math.nan, 3.0)
-    assert [x for title, x in rows.items() if "**" in title] == [0.5, 0.25, 2, 0.25, 3, 80, 60]
-
-
-def test_a_board_that_leaves_work_to_its_host_gets_no_time(monkeypatch):
-    monkeypatch.setattr(workload, "count_room", lambda *_: 0)
-    assert math.isnan(race.time_serial_board(4, 0))
-    with pytest.raises(SimulationError, match="leaves it to the host"):
-        race.race_swarm(4, 0)
-
-
-def test_the_estimate_for_a_small_core_names_its_missing_tool(monkeypatch):
-    monkeypatch.setenv("PATH", "")
-    with pytest.raises(ToolError, match="llvm-mca is missing"):
-        small_core.estimate_step()
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("llvm-mca"), reason="needs llvm-mca")
-def test_the_estimate_for_a_small_core_covers_at_least_the_precise_products():
-    # A step has seven of them, and a Cortex-A55 makes at most eight in a cycle.
-    assert small_core.estimate_step() * small_core.A55.clock_hz > 7 / 8
-
-
-def test_the_command_times_both_boards_for_trails(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(race, "TURNS", 1)
-    path = tmp_path / "out.json"
-    assert (
-        main(["measure", "speedup", "--part", "trails", "--robots", "4", "--json", str(path)]) == 0
-    )
-    trails = json.loads(path.read_text(encoding="utf-8"))["trails"]
-    (swarm,), config = trails["swarms"], race.CONFIG
-    cycles, printed = swarm["cycles"], capsys.readouterr().out
-    print(printed)
-    assert min(cycles.values()) > 0
-    assert swarm["fusion"]["board"] > sum(cycles.values()) / config.clock_hz
-    assert swarm["step"]["board"] > 1 / config.relax_lanes / config.clock_hz
-    assert swarm["right"][race.MARQUARDT] == swarm["right"][race.MODEL] > 16
-    assert trails["serial_fusion"] > swarm["fusion"]["board"]
-    assert "counted cycles and the routed clock" in printed

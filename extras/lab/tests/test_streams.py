@@ -43,7 +43,7 @@ def test_a_file_without_tracks_is_refused(tmp_path):
 
 
 def test_real_nodes_certify_a_stream_only_with_a_quorum():
-    setup = streams.StreamSetup(live.LiveCase(nodes=2, kind="point"))
+    setup = streams.StreamSetup(live.LiveCase(nodes=2))
     with live.run_case(setup.swarm, find_free_ports(2)) as (swarm, _):
         assert streams.measure_stream(swarm, setup, 5, 2)["certified"] > 0
         assert streams.measure_stream(swarm[:1], setup, 5, 1)["certified"] == 0

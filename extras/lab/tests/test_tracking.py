@@ -8,12 +8,11 @@ import pytest
 
 from tests.public_data import find_data
 from tmesh import Drift, Sensor, fuse
-from tmesh_lab.experiments.trails import ablations, simulated_missions, tracking
+from tmesh_lab.experiments.trails import simulated_missions, tracking
 from tmesh_lab.experiments.trails.cases import Plan, to_graph
 from tmesh_lab.experiments.trails.levels import mark_broken_pairs
 from tmesh_lab.experiments.trails.missions import Mission
 from tmesh_lab.experiments.trails.smoother import smooth
-from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS, ablate
 from tmesh_robots.poses.trails.messages.encoded_map import Chart
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.geometry import relate_poses
@@ -125,15 +124,6 @@ def test_a_recording_is_tracked_beside_the_ekf():
     assert float(tracked["of all ticks, %"]) >= float(acquired["of all ticks, %"])
     assert float(tracked["EKF's, m"]) < 0.35
     assert levels["broken"] <= levels["poses with levels"] / 100
-
-
-@pytest.mark.slow
-def test_an_ablation_reaches_the_tracker_and_each_names_something_that_exists():
-    for changes, _ in TRACKING_ABLATIONS.values():
-        with ablate(changes):
-            pass
-    [row] = ablations.measure_ablations(Plan(range(1), "tracking: a weaker pull"))
-    assert row["relative error, m"] != row["relative error, m, without"]
 
 
 @pytest.mark.parametrize(("lie", "seed"), [("invented", 4002), ("fold", 4014)])

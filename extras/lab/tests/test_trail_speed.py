@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tmesh.support.errors import ToolError
 from tmesh_lab.experiments.trails import computers, peer_times, small_core, speed, tracking_speed
 from tmesh_lab.experiments.trails.cases import Plan
 from tmesh_lab.experiments.trails.tracking_speed import TimedMission
@@ -112,3 +113,16 @@ def test_the_timed_arm_loops_use_neon_for_a_whole_row():
     assert len(re.findall(r"\t[su]cvtf\t", loops)) == 6
     assert loops.count("\tsqrdmulh\t") == 6
     assert "\tsmlal\t" in loops
+
+
+def test_the_estimate_for_a_small_core_names_its_missing_tool(monkeypatch):
+    monkeypatch.setenv("PATH", "")
+    with pytest.raises(ToolError, match="llvm-mca is missing"):
+        small_core.estimate_step()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("llvm-mca"), reason="needs llvm-mca")
+def test_the_estimate_for_a_small_core_covers_at_least_the_precise_products():
+    # A step has seven of them, and a Cortex-A55 makes at most eight in a cycle.
+    assert small_core.estimate_step() * small_core.A55.clock_hz > 7 / 8

@@ -9,11 +9,9 @@ import pytest
 from scipy.spatial.transform import RigidTransform
 from typer.testing import CliRunner
 
-from tests.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments import live
-from tmesh_lab.experiments.trails import ablations, accuracy, stream, tracking
+from tmesh_lab.experiments.trails import accuracy, tracking
 from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
 
 
@@ -64,25 +62,3 @@ def test_the_hard_cases_include_spoofed_positions():
     blocked, spoofed = measure(accuracy.measure_hard, "(blocked links|spoofed), 7")
     assert blocked["runs"] == spoofed["runs"] == 2
     assert spoofed["both found"] > 0
-
-
-@pytest.mark.long
-def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
-    monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
-    rows = {
-        row["without"].partition(";")[0]: row
-        for row in measure(ablations.measure_ablations, "^(?!tracking|levels)")
-    }
-    assert [*rows] == [
-        name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part
-    ]
-    rigid = rows["six pieces for a trail"]
-    assert float(rigid["error, m"]) < float(rigid["error, m, without"]) < 0.3
-
-
-@pytest.mark.long
-def test_real_nodes_certify_a_stream_of_trails(monkeypatch):
-    monkeypatch.setattr(live, "PORTS", [find_free_ports(7)])
-    (row,) = measure(stream.measure_stream, "nodes$")
-    assert float(row["certified, %"]) > 0
-    assert float(row["RMSE, m"]) < 0.3

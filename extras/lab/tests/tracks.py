@@ -18,7 +18,7 @@ from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.streams import Estimate, Settled, StreamName
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.bitmasks import bitmap
-from tmesh.core.devices import open_device
+from tmesh.core.devices import open_core
 from tmesh.fusion import Sensor, Sightings, Value
 from tmesh.simulation.adversaries.stream_liars import SelectiveStreamLiar
 from tmesh.simulation.streams import Computer, StreamSimulation
@@ -96,7 +96,7 @@ def follow(tracks: Tracks, has_liar: bool, seed: int) -> dict[str, float]:
         origin = corners.mean(0) - turn.apply(marks.mean(0))
         return {robot: origin + turn.apply(pose.translation) for robot, pose in poses.items()}
 
-    swarm = StreamSimulation(genesis, computers, radio, open_device("model"), note)
+    swarm = StreamSimulation(genesis, computers, radio, open_core("model"), note)
     agents = [swarm.boot(robot) for robot in range(robots)]
     for robot in range(robots):
         swarm.start(robot, STREAM)

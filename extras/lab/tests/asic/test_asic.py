@@ -30,7 +30,6 @@ from tmesh_lab.asic.placement import ROW, lengths, place
 from tmesh_lab.asic.power import measure
 from tmesh_lab.asic.report import OPERATIONS, layouts
 from tmesh_lab.asic.timing import analyse
-from tmesh_legacy.hw.resident import PatientLane
 from tmesh_sim.cells import with_models
 from tmesh_sim.harness import Source, VerilatedCore
 from tmesh_sim.payload_rows import ports
@@ -180,22 +179,6 @@ def test_the_work_of_a_measurement_exposes_a_wrong_cell(block: Netlist, kind: st
     broken = Netlist(block.ports, {**block.cells, name: StandardCell("sg13g2_nor2_1", cell.pins)})
     with pytest.raises(SimulationError, match="other bits than its source"):
         measure(dut, broken, np.zeros(len(block.nets)), workload(dut, OPERATIONS))
-
-
-@pytest.mark.long
-def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
-    """`measure` fails unless the cells give the source's results, also as the operands repeat."""
-    lane = PatientLane(f=8)
-    work, cells = workload(lane, 8), read(gates(lane))
-    assert measure(lane, cells, np.zeros(len(cells.nets)), work) > 0
-    with VerilatedCore(ports(lane), simulation_verilog(lane)) as core:
-        results, _ = core.run(work.rows, work.operations)
-        np.testing.assert_array_equal(core.run(work.rows[work.setup :])[0], results)
-    own, other = work.rows[work.setup :, :3], work.rows[work.setup :, 3:6]
-    # The cross product of a partial swap is at right angles to both operands.
-    mixed = np.cos(0.3) ** 2 * own + np.sin(0.3) ** 2 * other
-    along = np.sum((results[:, :3] - mixed) * own, axis=1) / 256
-    assert np.abs(along).max() < 3
 
 
 @pytest.mark.long

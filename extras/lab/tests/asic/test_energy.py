@@ -126,7 +126,6 @@ def test_a_glitch_counts_if_it_outlasts_the_delay_of_its_cell(inverter_ns, toggl
     [
         ("complex-multiplier width=18", range(4)),
         ("cordic f=16", range(2)),
-        ("datapath", range(1, 33)),
         ("registration f=16", range(6)),
         ("tensor-kronecker", range(8)),
         ("tensor-mac", range(33, 65)),

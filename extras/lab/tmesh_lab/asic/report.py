@@ -36,14 +36,10 @@ from tmesh_lab.asic.timing import find_timer, repair_hold
 
 #: Blocks that are measured if a user names none.
 BLOCKS = (
-    "auditor f=16",
     "complex-multiplier width=18",
     "cordic f=16 iterative=true",
     "cordic f=16",
-    "datapath f=16 lanes=1",
-    "eigensolver f=16 n=4 cordics=1 iterative=true",
-    "eigensolver f=16 n=4 cordics=1",
-    "eigensolver f=16 n=4 cordics=1 vectors=true",
+    "tensor-partial-trace",
 )
 
 #: µm² of a NAND with two inputs, the unit of gate equivalents.

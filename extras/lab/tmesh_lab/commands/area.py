@@ -7,25 +7,8 @@ import typer
 from tmesh.cli.options import JsonPath, check_outputs, write_json
 from tmesh.support.errors import InvalidInput
 
-#: The standalone blocks that `--families` synthesises.
-BLOCKS = (
-    "auditor f=16",
-    "complex-multiplier width=18",
-    "cordic f=16",
-    "eigensolver f=16 n=4 cordics=1 iterative=true",
-    "eigensolver f=16 n=4 cordics=1",
-    "pauli-lane f=16",
-)
-
 
 def area(
-    families: Annotated[
-        bool,
-        typer.Option(
-            "--families",
-            help="Count the cells of single blocks instead, on FPGAs of three vendors.",
-        ),
-    ] = False,
     json_path: JsonPath = None,
     soc: Annotated[
         bool,
@@ -46,16 +29,12 @@ def area(
     ] = False,
 ) -> None:
     """Count the ECP5 cells of each named core configuration, before place and route."""
-    from tmesh_hw.catalogue import block
     from tmesh_lab.fpga import area, xilinx
-    from tmesh_lab.fpga import families as others
 
     check_outputs(json_path)
     if only and not routed:
         raise InvalidInput("only: it needs --routed")
-    if families:
-        cell_counts = others.report({name: block(name) for name in BLOCKS})
-    elif lanes:
+    if lanes:
         cell_counts = xilinx.report_lanes()
     elif routed:
         from tmesh_lab.fpga import routing

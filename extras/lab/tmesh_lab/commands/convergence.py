@@ -9,7 +9,7 @@ from tmesh.support import checks
 
 
 def convergence(
-    n: Annotated[int, typer.Option(help="Size of the n×n matrices: 2, 4 or 8.")] = 4,
+    n: Annotated[int, typer.Option(help="Size of the n×n matrices: 2 or 4.")] = 4,
     f: Annotated[
         int, typer.Option(min=4, max=20, help="Fraction bits; more than 16 only with --sizes.")
     ] = 16,
@@ -17,7 +17,6 @@ def convergence(
         int, typer.Option(min=1, help="Random matrices for each pattern of eigenvalues.")
     ] = 100_000,
     generations: Annotated[int, typer.Option(min=0, help="Rounds of the search.")] = 25,
-    arithmetic: Annotated[int, typer.Option(help="Version of the solver: 1 or 2.")] = 1,
     gateware: Annotated[
         bool,
         typer.Option(
@@ -33,10 +32,7 @@ def convergence(
         ),
     ] = False,
 ) -> None:
-    """Search for matrices that the eigensolver is slow on.
-
-    With --n 8, the search takes a quarter of an hour.
-    """
+    """Search for matrices that the eigensolver is slow on."""
     from tmesh_lab.experiments import sized_convergence
     from tmesh_lab.experiments.convergence import report
 
@@ -45,6 +41,4 @@ def convergence(
         write_json(json_path, sized_convergence.report(f, cases, generations, seed))
         return
     checks.integer("f", f, least=4, most=16)
-    write_json(
-        json_path, report(n, f, cases, generations, seed, gateware=gateware, arithmetic=arithmetic)
-    )
+    write_json(json_path, report(n, f, cases, generations, seed, gateware=gateware))

@@ -18,8 +18,7 @@ def fusion(
     table: Annotated[
         str,
         typer.Argument(
-            help="The table: lies, colluders, ablations, loop, wide, hyperedges, scale, graphs, "
-            "speed, team, gossip or transaction."
+            help="The table: lies, colluders, wide, scale, graphs, team or transaction."
         ),
     ] = "lies",
     runs: Annotated[
@@ -52,40 +51,26 @@ def fusion(
     """
     from tmesh.support import checks
     from tmesh.support.compiled import stop_interpreting
-    from tmesh_lab.experiments import (
-        colluder_tables,
-        frame_tables,
-        lie_tables,
-        loop_tables,
-        wide_tables,
-    )
-    from tmesh_lab.experiments.gossip_runs import measure_gossip
+    from tmesh_lab.experiments import colluder_tables, frame_tables, lie_tables, wide_tables
     from tmesh_lab.experiments.team_speed import measure_team
     from tmesh_lab.experiments.transaction_speed import measure_transaction
 
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
-        "gossip": measure_gossip,
         "lies": functools.partial(lie_tables.measure_lies, with_gtsam=gtsam),
-        "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
         "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),
         "colluders": colluder_tables.measure_colluders,
         "wide": wide_tables.measure_wide,
-        "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
         "scale": functools.partial(wide_tables.measure_scale, is_brief=brief),
-        "speed": frame_tables.measure_speed,
         "team": measure_team,
         "transaction": measure_transaction,
-        "loop": functools.partial(loop_tables.measure_loop, paths=graph or ()),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table not in ("lies", "graphs"):
         raise InvalidInput(f"--gtsam applies to the tables lies and graphs, not {table}")
     if brief and table != "scale":
         raise InvalidInput(f"--brief applies to the table scale, not {table}")
-    if table not in ("ablations", "hyperedges", "loop") and bool(graph) != (table == "graphs"):
-        raise InvalidInput(
-            "--graph is needed for graphs, and optional for ablations, hyperedges and loop"
-        )
+    if bool(graph) != (table == "graphs"):
+        raise InvalidInput("--graph must name a graph for the table graphs, and no other")
     if picture and table not in ("scale", "colluders"):
         raise InvalidInput(f"--picture draws the table scale or colluders, not {table}")
     check_outputs(json_path, picture)

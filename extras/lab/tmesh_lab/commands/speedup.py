@@ -1,6 +1,5 @@
-"""`tmesh measure speedup`: times the simulated boards beside the fastest software."""
+"""`tmesh measure speedup`: times the simulated board beside the fastest software."""
 
-import dataclasses
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -9,25 +8,14 @@ from typing import Annotated, Any
 import typer
 
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
-from tmesh.support.errors import ToolError
 
-_PARTS = ("all", "engine", "joint", "trails", "maps", "matrices")
-
-_ROBOTS = (8, 16, 64)
+_PARTS = ("all", "engine", "joint")
 
 
 def speedup(
     part: Annotated[str, typer.Option(help=f"What to measure: {', '.join(_PARTS)}.")] = "all",
-    robots: Annotated[
-        list[int] | None,
-        typer.Option(
-            min=4,
-            max=64,
-            help="Size of a swarm with trails; repeat it for several. Default: 8, 16 and 64.",
-        ),
-    ] = None,
     agents: Annotated[
-        int, typer.Option(min=2, max=1024, help="Number of agents of gossip and map, and of pairs.")
+        int, typer.Option(min=2, max=1024, help="Number of states, and of pairs.")
     ] = 1000,
     matrices: Annotated[
         int,
@@ -39,7 +27,7 @@ def speedup(
         Path | None, typer.Option(help="Draw the tensor engine's roofline into this file.")
     ] = None,
 ) -> None:
-    """Time the tensor engine, trails and maps, on simulated boards and in tuned software."""
+    """Time the tensor engine on a simulated board, beside tuned software."""
     from tmesh.support import checks
     from tmesh.support.figures import check_suffix
 
@@ -53,12 +41,6 @@ def speedup(
         result["engine"] = _measure_engine(agents, matrices, seed, picture)
     if part in ("all", "joint"):
         result["joint"] = _measure_joint(seed)
-    if part in ("all", "trails"):
-        result["trails"] = _measure_trails(sorted(set(robots or _ROBOTS)), seed)
-    if part in ("all", "maps"):
-        result |= _measure_maps(agents, matrices, seed)
-    if part in ("all", "matrices"):
-        result["operations"] = _measure_operations(matrices, seed)
     write_json(json_path, result)
 
 
@@ -108,63 +90,6 @@ def _measure_joint(seed: int) -> dict[str, Any]:
     engines = speed.measure_engines(seed)
     _print_table([*(f"`{name}`, cycles" for name in speed.ENGINES), "error, LSB"], engines)
     return {"solvers": {name: row._asdict() for name, row in solvers.items()}, "engines": engines}
-
-
-def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:
-    from tmesh_hw.boards import BOARDS
-    from tmesh_lab.experiments.trails import race, small_core
-
-    try:
-        step = small_core.estimate_step()
-        note = f"is by llvm-mca, for the loops over rows at {small_core.A55.clock_hz / 1e9:g} GHz"
-    except ToolError as error:
-        step, note = math.nan, f"is absent: {error}"
-    races = [race.race_swarm(robots, seed) for robots in sizes]
-    serial, board = race.time_serial_board(sizes[0], seed), BOARDS[race.SERIAL]
-    columns = [each.tabulate(step, serial if each is races[0] else math.nan) for each in races]
-    print("Trails of honest robots. All of RELAX fits the boards that have a time.\n")
-    rows = {title: [column[title] for column in columns] for title in columns[0]}
-    _print_table([f"{robots} robots" for robots in sizes], rows)
-    print("No real board ran: its figures come from counted cycles and the routed clock.")
-    rates = f"{board.config.clock_hz / 1e6:g} MHz and {board.baud / 1e6:g} Mbaud"
-    print(f"The ULX3S has {rates}, and leaves ALIGN and the eigenvalues to the host.")
-    print("Host, link and chip are assumed never to work at the same time.")
-    print(f"The estimate for a Cortex-A55 {note}.\n")
-    return {
-        "swarms": [dataclasses.asdict(each) for each in races],
-        "cortex_a55_step": None if math.isnan(step) else step,
-        "serial_fusion": None if math.isnan(serial) else serial,
-    }
-
-
-def _measure_maps(agents: int, matrices: int, seed: int) -> dict[str, Any]:
-    from tmesh_lab.experiments.speedup import compare_methods
-    from tmesh_lab.experiments.workloads import CONFIG, PAIRS
-
-    result = compare_methods(agents, matrices, seed)
-    print(f"Gossip: {agents:,} agents, {result.links:,} links and {result.steps:,} steps.")
-    print(f"Registration: {result.sets:,} sets of {PAIRS} pairs. Spectra: {matrices:,} matrices.")
-    print(f"Map: {agents:,} robots. Calls that the board left to the host: {result.fallbacks}.\n")
-    _print_table(["gossip", "registration", "spectra", "map"], result.tabulate())
-    megahertz = CONFIG.clock_hz / 1e6
-    print(f"No real board ran: its time is simulated cycles at {megahertz:g} MHz and 1 Gb/s.")
-    print("Other times are processor time; the host gets recorded answers on a loopback socket.")
-    print("Overlapped is a second simulation, in which the host takes its measured time.")
-    return dataclasses.asdict(result)
-
-
-def _measure_operations(count: int, seed: int) -> list[dict[str, Any]]:
-    from tmesh_lab.experiments.matrix_speed import CONFIG, compare_operations
-
-    rows, blas = compare_operations(count, seed)
-    print(f"\nMatrix operations in batches of {count:,}, on one thread with {blas}.\n")
-    times = [f"{name}, ns" for name in ("`model`", "NumPy in float64", "NumPy in float32", "QuTiP")]
-    titles = [*times, "speed of `model`, fastest NumPy = 1", f"cycles of `{CONFIG}`"]
-    _print_table(titles, {row.title: row.tabulate() for row in rows})
-    for row in rows:
-        forms = "; ".join(f"{form} ({real})" for real, form in sorted(row.forms.items()))
-        print(f"The fastest NumPy for {row.title}: {forms}.")
-    return list(map(dataclasses.asdict, rows))
 
 
 def _print_table(titles: Sequence[str], rows: Mapping[str, Iterable[float]]) -> None:

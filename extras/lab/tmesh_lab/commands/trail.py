@@ -14,10 +14,7 @@ from tmesh_lab.commands.fusion import print_tables
 _TABLES = {
     **dict.fromkeys(("tracking", "recorded"), "experiments.trails.tracking"),
     **dict.fromkeys(("lies", "hard"), "experiments.trails.accuracy"),
-    **{
-        name: f"experiments.trails.{name}"
-        for name in ("ablations", "speed", "stream", "partitions")
-    },
+    "speed": "experiments.trails.speed",
 }
 
 #: These columns nearly repeat others, so only `--json` has them.

@@ -20,14 +20,11 @@ from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
 from tmesh_lab.experiments.loop_accuracy import measure_purify, measure_weigh
-from tmesh_legacy.resident import floats, fractions, pauli
 from tmesh_sim.operands import operators, spectra, states
 
 #: Cases computed at a time.
 CHUNK = 50_000
 
-#: The number of pairs of states that are tried with each operator.
-EACH = 1_000
 
 #: Each kind of spectrum gets the number of cases divided by this.
 SPECTRAL_SHARE = 10
@@ -99,10 +96,10 @@ def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRo
 
 
 def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
-    """Yield the accuracy table's rows for five operations, from about `n` random cases in Q(2, f).
+    """Yield the accuracy table's rows for four operations, from about `n` random cases in Q(2, f).
 
-    They are the swap test, purification, the Kronecker product, combining two Bloch vectors, and
-    the conjugation U X U† of a matrix X by an operator U.
+    They are the swap test, purification, the Kronecker product, and the conjugation U X U† of a
+    matrix X by an operator U.
     """
     a, b = pairs(rng, n, f)
     exact_a, exact_b = _value(a, f), _value(b, f)
@@ -118,135 +115,41 @@ def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow
     k, _ = fixed.kron(a, b, f, fine=False)
     joint = reference.kron(exact_a, exact_b)
     yield AccuracyRow("kron", f, n, float(_worst(_value(k, f) - joint, f).max()), bounds.KRON)
-    yield _meeting_row(rng, n, f)
     u = operators(rng, n, f)
     y, _ = fixed.round_joint(fixed.operator_mac(u, k, u, f, hermitian=True)[0], f)
     error = _worst(_value(y, f) - reference.conjugate(_value(u, f), _value(k, f)), f)
     yield AccuracyRow("conjugate", f, n, float(error.max()), bounds.CONJUGATE)
 
 
-def _meeting_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
-    """Measure the fixed-point error of combining two Bloch vectors under random unitaries.
-
-    Returns the accuracy table's row for `pauli.evolve`, from about `n` pairs of vectors in Q(2, f).
-    """
-    unit, worst = 1 << f, 0.0
-    count = max(1, n // EACH)
-    g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
-    for c in pauli.transfer(np.linalg.qr(g)[0]):
-        r = rng.normal(size=(2, 3, EACH))
-        r /= np.linalg.norm(r, axis=1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (2, 1, EACH))
-        own, other = np.trunc(r * unit)
-        for form in c:
-            got, _ = pauli.evolve(np.rint(form * unit), own, other, f)
-            exact = floats.meet(form, own / unit, other / unit) * unit
-            worst = max(worst, float(np.abs(got - exact).max()))
-    return AccuracyRow("meeting (Bloch vector)", f, 2 * count * EACH, worst, bounds.MEET)
-
-
-def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
-    """Measure the fixed-point errors of the commands UPDATE, INTERFERE, EVOLVE and OBSERVE.
-
-    Yields rows of the accuracy table, each from about `n` random operands in Q(2, f).
-    """
-    unit = 1 << f
-    own, b = _vectors(rng, (2, n), f)
-    others = _vectors(rng, (n, 8), f)
-    present = rng.random((n, 8)) < 0.9
-    for dephase in (False, True):
-        fraction = fractions.mean(own, others, present, dephase, f)
-        exact = own + np.sum(others * present[..., None], axis=1)
-        exact = exact / (unit * (1 + np.sum(present, axis=1))[:, None])
-        exact[:, :2] *= not dephase
-        for squarings, kappa in enumerate((1, 2, 4, 8)):
-            got, _ = fractions.settle(fraction, squarings, f)
-            error = np.abs(got - floats.squared(exact, squarings) * unit).max()
-            name = f"agent round, κ = {kappa}{', dephased' if dephase else ''} (Bloch vector)"
-            yield AccuracyRow(name, f, n, float(error), bounds.agent_round(kappa))
-    fraction = fractions.interfere(own, b, f)
-    got, _ = fractions.settle(fraction, 0, f)
-    visibility = (3 + np.sum(own * b, axis=1) / unit**2) / 4
-    error = np.abs(got - (own + b) / (2 * visibility[:, None])).max()
-    yield AccuracyRow("swap test (Bloch vector)", f, n, float(error), bounds.SWAP_TEST)
-    yield _weighted_row(rng, n, f)
-    observation, length = fractions.observe(own, f), np.linalg.norm(own, axis=1) / unit
-    error = np.abs(observation.eigenvalues[:, 1] - (1 + length) / 2 * unit).max()
-    yield AccuracyRow("observed eigenvalue", f, n, float(error), bounds.EIGENVALUE[2])
-    gap = np.abs(observation.entropy / unit - reference.binary_entropy(length)).max() * 1e3
-    yield AccuracyRow("observed entropy in mnat", f, n, float(gap), bounds.entropy(f) * 1e3)
-
-
-def _weighted_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
-    """Measure the fixed-point error of combining two states under random non-unitary operators.
-
-    That operation, `fractions.weigh`, normalises its result by dividing by a trace. A small trace
-    amplifies the error, so the returned table row has the error multiplied by the trace. The
-    operators have spectral norm 1.
-    """
-    unit, worst = 1 << f, 0.0
-    count = max(1, n // EACH)
-    g = rng.normal(size=(count, 4, 4)) + 1j * rng.normal(size=(count, 4, 4))
-    for u in g / np.linalg.norm(g, ord=2, axis=(1, 2))[:, None, None]:
-        own, other = _vectors(rng, (2, EACH), f)
-        for form in pauli.forms(pauli.rows(u)):
-            fraction = fractions.weigh(np.rint(form * unit).astype(np.int64), own, other, f)
-            got, _ = fractions.settle(fraction, 0, f)
-            *vector, p = floats.meet(form, own.T / unit, other.T / unit)
-            error = np.abs(got.T * p - np.stack(vector) * unit)[:, ~fraction.vanished]
-            worst = max(worst, float(error.max(initial=0.0)))
-    return AccuracyRow("weighted meeting: error·p", f, 2 * count * EACH, worst, bounds.WEIGHTED)
-
-
-def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArray:
-    """Draw random Bloch vectors, as integers (*shape, 3) in Q(2, f).
-
-    Their lengths are 1 (a pure state), 1/1.2, or 0.001 (an almost fully mixed state).
-    """
-    r = rng.normal(size=(*shape, 3))
-    r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.choice([1, 1, 1.2, 1e3], (*shape, 1))
-    return np.trunc(r * (1 << f)).astype(np.int64)
-
-
 def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Yield the accuracy table's rows for fixed-point eigenvalues, eigenvectors and entropy.
 
     They cover random Hermitian matrices in Q(2, f), from families such as pure states and
-    rank-deficient matrices. Each family has `n` matrices of sizes 2×2 and 4×4, and n/20 of 8×8.
-    The solver is the tensor engine's, except for 8×8, which only version 1 solves.
+    rank-deficient matrices. Each family has `n` matrices of sizes 2×2 and 4×4.
     """
-    for size in (2, 4, 8):
-        count, version = (n, 2) if size < 8 else (max(1, n // 20), 1)
-        for kind, x in spectra(rng, count, size, f).items():
+    for size in (2, 4):
+        for kind, x in spectra(rng, n, size, f).items():
             name = f"{size}×{size} {kind}"
             exact = _value(x, f)
             values_only, with_vectors = (
-                jacobi.eigh(x, f, vectors=vectors, arithmetic=version) for vectors in (False, True)
+                jacobi.eigh(x, f, vectors=vectors) for vectors in (False, True)
             )
             alone, beside = (
                 _lsb(Q(2, f).value(jacobi.to_format(spectrum.values, f)[0]) - wanted, f)
                 for wanted in [np.linalg.eigvalsh(exact)]
                 for spectrum in (values_only, with_vectors)
             )
-            residual, orthogonality = vector_errors(x, f, None, version)
+            residual, orthogonality = vector_errors(x, f)
             for work, errors, limits in (
                 ("eigvalsh", alone, bounds.EIGENVALUE),
-                (
-                    "eigvalsh, unrounded",
-                    eigenvalue_errors(x, f, None, version),
-                    bounds.INNER_EIGENVALUE,
-                ),
+                ("eigvalsh, unrounded", eigenvalue_errors(x, f), bounds.INNER_EIGENVALUE),
                 ("eigh, eigenvalues", beside, bounds.EIGENVALUE),
                 ("eigh, residual", residual, bounds.RESIDUAL),
                 ("eigh, orthogonality", orthogonality, bounds.ORTHOGONALITY),
             ):
                 error = float(np.abs(errors).max())
-                yield AccuracyRow(f"{work}, {name}", f, count, error, limits[size])
-            if size < 8 and kind in (
-                "density matrices",
-                "pure",
-                "maximally mixed",
-                "rank-deficient",
-            ):
+                yield AccuracyRow(f"{work}, {name}", f, n, error, limits[size])
+            if kind in ("density matrices", "pure", "maximally mixed", "rank-deficient"):
                 s = Q(2, f).value(entropy.entropy(values_only.values, f))
                 nats = float(np.abs(s - reference.entropy(exact)).max())
                 yield AccuracyRow(
@@ -272,7 +175,7 @@ def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRo
 
 
 def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
-    """Measure the errors of the operations of arithmetic 3."""
+    """Measure the errors of the units for poses."""
     q, sets = Q(2, f), max(1, n // SPECTRAL_SHARE)
     yield AccuracyRow("Pauli step", f, n, measure_step(rng, n, q), bounds.PAULI_STEP)
     yield AccuracyRow("COMPOSE", f, n, measure_compose(rng, n, q), bounds.COMPOSE)
@@ -301,7 +204,6 @@ def measure(cases: int, seed: int, f: int) -> list[AccuracyRow]:
         # Each kind of work has separate random numbers.
         streams = [np.random.default_rng((seed, start, k)) for k in range(7)]
         for row in (
-            *round_rows(streams[4], n, f),
             *evolve_rows(streams[0], n, f),
             *other_rows(streams[1], n, f),
             *cordic_rows(streams[2], n, f),

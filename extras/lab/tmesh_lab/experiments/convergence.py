@@ -2,12 +2,11 @@
 
 It first samples random matrices of every kind in `tmesh_sim.operands.spectra`. Hill climbing then
 perturbs the matrices with the largest errors, generation after generation. The result shows how
-many steps suffice for hard matrices too. For the tensor engine's solver, the climb also starts from
+many steps suffice for hard matrices too. For 4×4 matrices, the climb also starts from
 the matrices with the largest off-diagonal norm that `slow_matrices` finds.
 """
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 import numpy as np
@@ -16,6 +15,7 @@ from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor.golden import bounds, jacobi
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.core.tensor.golden.quads import pack_hermitian
+from tmesh.core.tensor.golden.real_jacobi import STEPS
 from tmesh.core.tensor.golden.reference import dagger
 from tmesh.support import checks
 from tmesh_lab.experiments.slow_matrices import search_slow
@@ -35,30 +35,26 @@ CHUNK = 2_000
 Score = Callable[[IntArray, int, int | None], FloatArray]
 
 
-def eigenvalue_errors(
-    x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
-) -> FloatArray:
+def eigenvalue_errors(x: IntArray, f: int, steps: int | None = None) -> FloatArray:
     """Return the fixed-point eigensolver's largest eigenvalue error for each matrix in `x`.
 
     The errors are in LSB, and are taken before the eigenvalues are rounded to Q(2, f).
     """
-    spectrum = jacobi.eigh(x, f, vectors=False, steps=steps, arithmetic=arithmetic)
+    spectrum = jacobi.eigh(x, f, vectors=False, steps=steps)
     assert not spectrum.saturated.any(), "flagged, but in range"
     exact = np.linalg.eigvalsh(_exact(x, f))
     worst = np.abs(spectrum.values * 2.0 ** -CordicFormat(f).fraction - exact).max(axis=1)
     return np.asarray(worst * 2.0**f)
 
 
-def vector_errors(
-    x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1
-) -> tuple[FloatArray, FloatArray]:
+def vector_errors(x: IntArray, f: int, steps: int | None = None) -> tuple[FloatArray, FloatArray]:
     """Return two errors of the fixed-point eigensolver's eigenvectors for each matrix X in `x`.
 
     The first is the largest residual ‖Xv − λv‖₂ of an eigenvector v with eigenvalue λ. The second
     is the largest entry of |V†V − I|, where V is the matrix of eigenvectors. Both are in LSB, and
     are taken after the eigenvectors are rounded to Q(2, f).
     """
-    spectrum = jacobi.eigh(x, f, vectors=True, steps=steps, arithmetic=arithmetic)
+    spectrum = jacobi.eigh(x, f, vectors=True, steps=steps)
     assert not spectrum.saturated.any(), "flagged, but in range"
     assert spectrum.vectors is not None
     v = _exact(jacobi.to_format(spectrum.vectors, f)[0], f)
@@ -68,14 +64,14 @@ def vector_errors(
     return np.asarray(residual * 2.0**f), np.asarray(gram * 2.0**f)
 
 
-def residuals(x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1) -> FloatArray:
+def residuals(x: IntArray, f: int, steps: int | None = None) -> FloatArray:
     """Return the largest eigenvector residual ‖Xv − λv‖₂ of each matrix, in LSB."""
-    return vector_errors(x, f, steps, arithmetic)[0]
+    return vector_errors(x, f, steps)[0]
 
 
-def orthogonality(x: IntArray, f: int, steps: int | None = None, arithmetic: int = 1) -> FloatArray:
+def orthogonality(x: IntArray, f: int, steps: int | None = None) -> FloatArray:
     """Return the largest entry of |V†V − I| for each matrix's eigenvectors V, in LSB."""
-    return vector_errors(x, f, steps, arithmetic)[1]
+    return vector_errors(x, f, steps)[1]
 
 
 def perturbed(rng: np.random.Generator, x: IntArray, f: int) -> IntArray:
@@ -137,9 +133,7 @@ def climb(
     return worst(np.concatenate([hardest, pool]), steps), dict(sorted(largest.items()))
 
 
-def sampled(
-    n: int, f: int, cases: int, seed: int, arithmetic: int = 1
-) -> tuple[dict[str, list[float]], IntArray]:
+def sampled(n: int, f: int, cases: int, seed: int) -> tuple[dict[str, list[float]], IntArray]:
     """Measure the eigensolver's errors on random n×n matrices, `cases` of each kind of spectrum.
 
     Returns two results. The first maps each kind to its largest eigenvalue, residual and
@@ -151,10 +145,7 @@ def sampled(
     for start in range(0, cases, CHUNK):
         rng = np.random.default_rng((seed, start))
         for kind, x in spectra(rng, min(CHUNK, cases - start), n, f).items():
-            errors = (
-                eigenvalue_errors(x, f, None, arithmetic),
-                *vector_errors(x, f, None, arithmetic),
-            )
+            errors = eigenvalue_errors(x, f), *vector_errors(x, f)
             now = [float(error.max()) for error in errors]
             largest[kind] = list(map(max, largest.get(kind, now), now))
             pool = np.concatenate(
@@ -168,23 +159,23 @@ def _exact(x: IntArray, f: int) -> ComplexArray:
     return np.asarray((x[..., 0] + 1j * x[..., 1]) * 2.0**-f)
 
 
-def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
+def differ(x: IntArray, f: int) -> int:
     """Count the matrices in `x` on which the eigensolver's Verilog and software model differ."""
     # Only this function needs the gateware.
-    from tmesh_hw.eigen import HermitianJacobi
     from tmesh_hw.export import simulation_verilog
     from tmesh_hw.ip.tensor import TensorJacobiBlock
+    from tmesh_robots.hw.eigen.solver import HermitianJacobi
     from tmesh_sim.harness import VerilatedCore
     from tmesh_sim.payload_rows import ports, rows
 
     n = x.shape[-2]
-    if (f, arithmetic) == (16, 2):  # the tensor engine's solver, with and without vectors
+    if f == 16:  # the tensor engine's solver, with and without vectors
         block, packed = TensorJacobiBlock(), pack_hermitian(np.tile(x, (2, 4 // n, 4 // n, 1)))
         sent = rows(packed, np.repeat([[n == 2, 0], [n == 2, 1]], len(x), axis=0))
         with VerilatedCore(ports(block), simulation_verilog(block, None)) as core:
             is_wrong = core.run(sent)[0] != block.model(sent)
         return int(is_wrong.reshape(2, len(x), -1).any(axis=(0, 2)).sum())
-    dut = HermitianJacobi(f=f, n=n, cordics=4, vectors=True, arithmetic=arithmetic)
+    dut = HermitianJacobi(f=f, n=n, cordics=4, vectors=True)
     wanted = np.arange(len(x)) % 8 < 6
     with VerilatedCore(ports(dut), simulation_verilog(dut)) as core:
         replies, _ = core.run(rows(x, np.zeros(len(x)), wanted))
@@ -197,62 +188,53 @@ def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
     return int(np.count_nonzero(wrong))
 
 
-def searches(n: int, arithmetic: int = 1) -> list[tuple[str, Score, int]]:
+def searches(n: int) -> list[tuple[str, Score, int]]:
     """List the three searches for the eigensolver's worst n×n matrices, one for each kind of error.
 
     Each entry has the error's name, the function that measures it, and the number of Jacobi steps
     to run.
     """
-    of_values, of_vectors = jacobi.get_steps(n, arithmetic)
+    of_values, of_vectors = STEPS[n]
     return [
-        ("eigenvalue", partial(eigenvalue_errors, arithmetic=arithmetic), of_values),
-        ("residual", partial(residuals, arithmetic=arithmetic), of_vectors),
-        ("orthogonality", partial(orthogonality, arithmetic=arithmetic), of_vectors),
+        ("eigenvalue", eigenvalue_errors, of_values),
+        ("residual", residuals, of_vectors),
+        ("orthogonality", orthogonality, of_vectors),
     ]
 
 
 def report(
-    n: int,
-    f: int,
-    cases: int,
-    generations: int,
-    seed: int,
-    *,
-    gateware: bool = False,
-    arithmetic: int = 1,
+    n: int, f: int, cases: int, generations: int, seed: int, *, gateware: bool = False
 ) -> dict[str, Any]:
     """Search for the eigensolver's largest errors on n×n matrices; print and return them."""
-    checks.choice("n", n, list(jacobi.STEPS))
+    checks.choice("n", n, list(STEPS))
     limits = [b[n] for b in (bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY)]
-    largest, pool = sampled(n, f, cases, seed, arithmetic)
+    largest, pool = sampled(n, f, cases, seed)
     print(f"{n}×{n}, Q(2,{f}), {cases:,} matrices of each spectrum; errors in LSB\n")
     print("| spectrum | eigenvalue | residual | orthogonality |")
     print("|---|--:|--:|--:|")
     for kind, errors in largest.items():
         print(_row(kind, errors), flush=True)
-    if arithmetic >= 2 and n == 4:
+    if n == 4:
         rng = np.random.default_rng(seed)
-        slow = [search_slow(rng, n, f, k, generations) for k in jacobi.get_steps(n, arithmetic)]
+        slow = [search_slow(rng, n, f, k, generations) for k in STEPS[n]]
         pool = np.concatenate([pool, *slow])
     climbs = {
-        name: climb(pool, f, steps, generations, seed, score)
-        for name, score, steps in searches(n, arithmetic)
+        name: climb(pool, f, steps, generations, seed, score) for name, score, steps in searches(n)
     }
     by_steps = {name: errors for name, (_, errors) in climbs.items()}
-    searched = [by_steps[name][steps] for name, _, steps in searches(n, arithmetic)]
+    searched = [by_steps[name][steps] for name, _, steps in searches(n)]
     print(_row("found by search", searched))
     print(_row("limit", limits))
     for name, errors_after in by_steps.items():
         steps = ", ".join(f"{error:.1f} after {k}" for k, error in errors_after.items())
         print(f"\n{name}, by steps: {steps}")
     worst = np.concatenate([matrices for matrices, _ in climbs.values()])
-    differing = differ(worst, f, arithmetic) if gateware else None
+    differing = differ(worst, f) if gateware else None
     if differing is not None:
         print(f"\ngateware: {differing} of {len(worst):,} matrices differ from the model")
     return {
         "n": n,
         "f": f,
-        "arithmetic": arithmetic,
         "cases": cases,
         "generations": generations,
         "seed": seed,

@@ -278,7 +278,7 @@ class _Bench:
         rules = SectionRules.draft(witnesses=2, ledger=has_ledger)
         environment = dict(self._environment)
         if checkout is not None:
-            tops = "sw", "extras/robots", "extras/legacy"
+            tops = "sw", "extras/robots", "extras/legacy"  # 0.13.0 also has the last
             sources = (checkout.absolute() / top for top in tops)
             environment["PYTHONPATH"] = os.pathsep.join(map(str, sources))
         # The state must lie on a disk, and the folder for temporary files may be in memory.

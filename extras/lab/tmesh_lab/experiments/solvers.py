@@ -77,23 +77,15 @@ def import_gtsam() -> Any:
     return gtsam
 
 
-def solve_gtsam(
+def prepare_gtsam(
     links: MeanLinks, start: dict[int, Rotation], noise_degrees: float, tolerance_degrees: float
-) -> dict[int, Rotation]:
-    """Estimate the frames with GTSAM's robust solver, starting from the frames `start`.
+) -> tuple[Callable[[], Any], Callable[[Any], dict[int, Rotation]]]:
+    """Return GTSAM's robust optimiser, which starts from `start`, and a reader for its result.
 
     It uses graduated non-convexity with a truncated least-squares cost. It is given the true noise,
     and counts links within the tolerance as inliers. Raises `NotSupported` if GTSAM is not
     installed.
     """
-    optimise, read = prepare_gtsam(links, start, noise_degrees, tolerance_degrees)
-    return read(optimise())
-
-
-def prepare_gtsam(
-    links: MeanLinks, start: dict[int, Rotation], noise_degrees: float, tolerance_degrees: float
-) -> tuple[Callable[[], Any], Callable[[Any], dict[int, Rotation]]]:
-    """Build the graph of `solve_gtsam`. Return its optimiser, and a reader for the result."""
     gtsam = import_gtsam()
     sigma = math.radians(noise_degrees) / math.sqrt(3)
     noise = gtsam.noiseModel.Isotropic.Sigma(3, sigma)

@@ -13,7 +13,7 @@ import socket
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -46,17 +46,7 @@ class StreamSetup(NamedTuple):
     dead: int = 0
 
 
-class EvidenceSource(Protocol):
-    """Supplies a stream's evidence, and may judge its results."""
-
-    def draw(self, robot: int, tick: int = 0) -> dict[str, Any]:
-        """Return a robot's evidence for a tick, as the control socket takes it."""
-
-    def note(self, robot: int, certificate: dict[str, Any]) -> None:
-        """Take a certified tick, as the robot's control socket gives it."""
-
-
-_SEVEN, _SIXTEEN = live.LiveCase(kind="point"), live.LiveCase(kind="point", nodes=16)
+_SEVEN, _SIXTEEN = live.LiveCase(), live.LiveCase(nodes=16)
 
 #: Consecutive setups of one swarm share its processes.
 SETUPS = {
@@ -180,19 +170,15 @@ def _find_highest_rate(
 
 
 def measure_stream(
-    swarm: Sequence[Path],
-    setup: StreamSetup,
-    hertz: float,
-    seconds: float,
-    source: EvidenceSource | None = None,
+    swarm: Sequence[Path], setup: StreamSetup, hertz: float, seconds: float
 ) -> dict[str, float]:
     """Run a stream for `seconds`, and return its row: medians and means over the honest nodes.
 
     A tick counts as certified if its value is also backed. One that a node skips counts as not.
-    Without a `source`, the robots stand still and measure the setup's kind.
+    The robots stand still and measure the setup's kind.
     """
     honest = swarm[: setup.swarm.honest]
-    evidence = source or _Sensors(setup.kind, setup.swarm.nodes)
+    evidence = _Sensors(setup.kind, setup.swarm.nodes)
     with contextlib.ExitStack() as stack:
         selector = stack.enter_context(selectors.DefaultSelector())
         name = f"{setup.kind} {time.monotonic()}"  # a new stream has no stored bound to skip
@@ -264,16 +250,13 @@ class _Sensors:
         turns = Rotation.random(robots, rng=self._rng)
         self._views = [turns[robot].apply(places - places[robot]) for robot in range(robots)]
 
-    def draw(self, robot: int, tick: int = 0) -> dict[str, Any]:
+    def draw(self, robot: int) -> dict[str, Any]:
         points = self._rng.normal(self._views[robot if self._kind == "map" else 0], 0.03).tolist()
         if self._kind == "point":
             return {"kind": "point", "evidence": points[-1]}
         agents = {other: points[other] for other in range(self._robots) if other != robot}
         landmarks = {f"mark {n}": point for n, point in enumerate(points[self._robots :])}
         return {"kind": "map", "evidence": {"agents": agents, "landmarks": landmarks}}
-
-    def note(self, robot: int, certificate: dict[str, Any]) -> None:
-        """Ignore a result, since these tables show no errors."""
 
 
 class _Track:
@@ -285,7 +268,7 @@ class _Track:
         folder: Path,
         resource: str,
         hertz: float,
-        sensors: EvidenceSource,
+        sensors: _Sensors,
         robot: int,
     ) -> None:
         self.connection = stack.enter_context(_connect(folder))
@@ -302,9 +285,8 @@ class _Track:
             if "error" in reply:
                 raise ToolError(f"node {self._robot}: {reply['error']}")
             if reply["final"]:
-                _send(self.connection, self._sensors.draw(self._robot, reply["number"] + 1))
+                _send(self.connection, self._sensors.draw(self._robot))
                 if reply["certificate"] and reply["backed"]:
                     self.certified[reply["number"]] = now
-                    self._sensors.note(self._robot, reply)
             elif not reply["count"]:
                 self.opened[reply["number"]], self.estimated[reply["number"]] = reply["opened"], now

@@ -1,4 +1,4 @@
-"""The tables wide, scale and hyperedges of `tmesh measure fusion`, for meshes of any size."""
+"""The tables wide and scale of `tmesh measure fusion`, for meshes of any size."""
 
 import itertools
 import math
@@ -17,15 +17,13 @@ from scipy.spatial.transform import Rotation
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion import FoundFrames, find_frames
 from tmesh.simulation.adversaries.false_links import LINK_LIES
-from tmesh_lab.experiments.colluders import COLLUSIONS
-from tmesh_lab.experiments.frame_cases import ViewGraph
 from tmesh_lab.experiments.frame_peers import (
     index_links,
     plan_colmap,
     plan_theia_on_arrays,
     time_in_turn,
 )
-from tmesh_lab.experiments.frame_rules import WIDE_RULES, skip_sweeps, switch_off
+from tmesh_lab.experiments.frame_rules import skip_sweeps
 from tmesh_lab.experiments.frame_scores import (
     FrameCount,
     count_frames,
@@ -35,7 +33,6 @@ from tmesh_lab.experiments.frame_scores import (
     summarise_parts,
 )
 from tmesh_lab.experiments.fusion import Row
-from tmesh_lab.experiments.rotation_graphs import split_graphs
 from tmesh_lab.experiments.wide_meshes import (
     SHAPES,
     MeshScore,
@@ -102,39 +99,6 @@ def measure_wide(seeds: range, sizes: Sequence[int] = SIZES) -> Iterator[Row]:
     for label in dict.fromkeys([*sums, *groups]):
         columns = summarise_frames([run.frames for run in groups[label]])
         yield {"meshes": label, **columns, **summarise_parts(parts[label], 2)}
-
-
-def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
-    """Yield the results on wide meshes and real graphs, without each of the `WIDE_RULES`."""
-    lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned", "bias")]
-    cases = itertools.product(SHAPES, (100, 2000), lies, seeds)
-    meshes = [draw_wide_mesh(shape, agents, *lie, seed) for shape, agents, lie, seed in cases]
-    meshes += [case.draw_mesh(seed) for case in COLLUSIONS for seed in seeds]
-    for shape, agents in ("random neighbours", 30_000), ("square", 60_000):
-        meshes.append(draw_wide_mesh(shape, agents, *lies[0], seeds[0]))
-    graphs, others = split_graphs(paths)
-    views = {path.stem: ViewGraph.read(path) for path in others}
-    _summarise_runs([*map(_run_mesh, meshes)])  # keeps the least squares out of the times
-    for rule in (None, *WIDE_RULES):
-        with switch_off(rule):
-            start, runs = time.process_time(), [*map(_run_mesh, meshes)]
-            row: Row = {"without": rule or "nothing", **_summarise_runs(runs)}
-            del row["most steps"]
-            row |= summarise_frames([run.frames for run in runs])
-            row["steps a link, in the largest mesh"] = round(runs[-1].steps)
-            row["time, s"] = round(time.process_time() - start, 1)
-            if graphs:
-                row["clean graphs: pruned links"] = sum(
-                    int((~g.find_frames().kept).sum()) for g in graphs
-                )
-                offs, shares = zip(*(g.try_false_closures(seeds) for g in graphs), strict=True)
-                row["false closures: runs off"] = sum(offs)
-                row["false closures: backed frames, %"] = 100 * float(np.mean(shares))
-            for name, view in views.items():
-                row[f"{name}: median, °"] = float(
-                    np.median(view.measure_errors(view.find_frames()))
-                )
-        yield row
 
 
 def measure_scale(

@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 from collections import Counter
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from tmesh.core.config import CONFIGS
@@ -14,13 +15,25 @@ from tmesh_hw.ip.soc import PARTS, convert_engine
 from tmesh_hw.ip.tensor import TensorStepBlock
 from tmesh_hw.tensor.step import LANES
 from tmesh_hw.vendor import Portable
-from tmesh_lab.fpga.families import count_resources
 
 #: A module with more lines of RTLIL than this, its small submodules included, is synthesised alone.
 LARGE_LINES = 8000
 
 #: The configurations that are counted, each with its chip.
 ENGINES = {"ecpix5-tensor": "k26", **{f"{chip}-trail": chip for chip in PARTS}}
+
+#: Resources of an FPGA. Each has patterns for types of cells, with the amount that a cell takes.
+_WORTH: dict[str, Sequence[tuple[str, int]]] = {
+    "lut": (
+        (r"LUT\d|INV|SRL\w+|RAM(32|64)X1S", 1),
+        ("RAM(32|64)X1D|RAM128X1S", 2),
+        ("RAM(32|64)M|RAM128X1D|RAM256X1S", 4),
+        ("RAM32M16|RAM64M8|RAM256X1D|RAM512X1S|RAM32X16DR8|RAM64X8SW", 8),
+    ),
+    "ff": (("FD[RSCP]E", 1),),
+    "dsp": (("DSP48E[12]", 1),),
+    "bram": (("RAMB18E[12]", 1), ("RAMB36E[12]", 2)),
+}
 
 _MODULE = re.compile(r"^module \\(\S+)\n(.*?)^end\n", re.MULTILINE | re.DOTALL)
 _INSTANCE = re.compile(r"^  cell \\(\S+)(.*?^  end\n)", re.MULTILINE | re.DOTALL)
@@ -77,6 +90,19 @@ def _synthesise(rtlil: str, top: str, family: str) -> dict[str, int]:
     purge = f"hierarchy -top {top}", "proc", "flatten", "opt_clean -purge"
     statistics = json.loads(yosys.run(rtlil, *purge, synthesis, "tee -q -o {out} stat -json"))
     return dict(statistics["modules"][f"\\{top}"]["num_cells_by_type"])
+
+
+def count_resources(cells_by_type: Mapping[str, int]) -> dict[str, int]:
+    """Add up the resources lut, ff, dsp and bram that the cells of a netlist take."""
+    return {
+        name: sum(
+            worth * count
+            for pattern, worth in kinds
+            for kind, count in cells_by_type.items()
+            if re.fullmatch(pattern, kind)
+        )
+        for name, kinds in _WORTH.items()
+    }
 
 
 def report() -> list[dict[str, Any]]:

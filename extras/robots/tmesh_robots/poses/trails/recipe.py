@@ -14,7 +14,7 @@ __all__ = ["RECIPE", "Phase", "TrailRecipe"]
 
 @dataclasses.dataclass(frozen=True)
 class TrailRecipe(TrackingParams):
-    """The parameters of all packages, whose rules `tmesh measure trail ablations` examines."""
+    """The parameters of all packages."""
 
 
 RECIPE = TrailRecipe()
