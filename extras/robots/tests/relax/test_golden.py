@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 import pytest
 
-from tmesh import InvalidInput, NotSupported, open_device
+from tmesh import InvalidInput, open_core
 from tmesh.core.compiler import lanes
 from tmesh.support.compiled import compiled
 from tmesh_robots.relax.commands import BODY, LINK, OFF, ROW, SWEEP, Framework
@@ -17,6 +17,7 @@ from tmesh_robots.relax.golden import logarithms, relax
 from tmesh_robots.relax.tuned import short_lanes
 from tmesh_robots.relax.tuned.relax import relax as tuned_relax
 from tmesh_robots.sim.relax_operands import draw_operands
+from tmesh_robots.units import find_units
 
 DEVIATION, WIDTH = 64, 4
 
@@ -130,13 +131,13 @@ def test_each_seed_starts_the_generators_elsewhere_and_none_stalls_them():
 
 def test_an_exempt_link_gets_no_errors_and_the_others_keep_theirs():
     operands = draw_operands(np.random.default_rng(0), extreme=False, sweeps=1)
-    device, exempt = open_device("model"), np.arange(6) % 2 == 0
-    quiet = device.run_relax(*operands, seed=7).losses
-    noisy = device.run_relax(*operands, noisy=True, seed=7).losses
-    mixed = device.run_relax(*operands, noisy=True, seed=7, exempt=exempt).losses
+    units, exempt = find_units(open_core()), np.arange(6) % 2 == 0
+    quiet = units.run_relax(*operands, seed=7).losses
+    noisy = units.run_relax(*operands, noisy=True, seed=7).losses
+    mixed = units.run_relax(*operands, noisy=True, seed=7, exempt=exempt).losses
     assert (quiet != noisy).any(axis=1).all()
     assert np.array_equal(mixed, np.where(exempt[:, None], quiet, noisy))
-    assert not np.array_equal(noisy, device.run_relax(*operands, noisy=True, seed=8).losses)
+    assert not np.array_equal(noisy, units.run_relax(*operands, noisy=True, seed=8).losses)
 
 
 def raise_records(records):
@@ -178,12 +179,12 @@ def test_the_fullest_batches_have_the_golden_bits_for_several_callers_at_once(pl
 
 
 def compare_models(seeds):
-    device = open_device("model", "ecpix5-trail")
+    device = open_core("model", "ecpix5-trail")
     for seed in seeds:
         rng = np.random.default_rng(seed)
         operands = draw_operands(rng, extreme=seed % 2 == 1)
         noisy, exempt = seed % 4 > 1, rng.random(6) < 0.3
-        tuned = device.run_relax(*operands, noisy=noisy, seed=seed, exempt=exempt)
+        tuned = find_units(device).run_relax(*operands, noisy=noisy, seed=seed, exempt=exempt)
         golden = relax.relax(*operands, noisy & ~exempt, seed)
         np.testing.assert_equal(vars(tuned), vars(golden), f"seed {seed}")
         shared = tuned_relax(*operands, noisy & ~exempt, seed, threads=2 + seed % 3)
@@ -223,7 +224,7 @@ def test_a_bad_framework_is_refused(table, column, value, message):
     framework, *others = draw_operands(np.random.default_rng(0), extreme=False)
     getattr(framework, table)[column] = value
     with pytest.raises(InvalidInput, match=message):
-        open_device("model").run_relax(framework, *others)
+        find_units(open_core()).run_relax(framework, *others)
 
 
 @pytest.mark.parametrize("axis", range(5))
@@ -232,11 +233,11 @@ def test_a_coordinate_is_accepted_exactly_within_its_format(axis):
     least, most = (0, 2**20 - 1) if axis == 3 else (-(2**21), 2**21 - 1)
     for value in least, most:
         operands[1][-1, axis, -1] = value
-        open_device("model").run_relax(*operands)
+        find_units(open_core()).run_relax(*operands)
     for value in least - 1, most + 1, 2**32, -(2**63), 2**63 - 1:
         operands[1][-1, axis, -1] = value
         with pytest.raises(InvalidInput, match=r"^coordinates"):
-            open_device("model").run_relax(*operands)
+            find_units(open_core()).run_relax(*operands)
 
 
 @pytest.mark.parametrize("row", [0, 31, 32, -1])
@@ -244,7 +245,7 @@ def test_the_first_bad_number_of_a_long_table_is_named(row):
     framework, *others = draw_operands(np.random.default_rng(0), extreme=False, links=20)
     framework.rows["range"][row], framework.rows["deviation"][-1] = -7, 480
     with pytest.raises(InvalidInput, match=r"range must be from 0 to 32767, not -7$"):
-        open_device("model").run_relax(framework, *others)
+        find_units(open_core()).run_relax(framework, *others)
 
 
 def test_other_bad_operands_are_refused():
@@ -265,6 +266,4 @@ def test_other_bad_operands_are_refused():
     }
     for message, operands in cases.items():
         with pytest.raises(InvalidInput, match=message):
-            open_device("model").run_relax(*operands)
-    with pytest.raises(NotSupported):
-        open_device("reference").run_relax(framework, coordinates, silenced, schedule)
+            find_units(open_core()).run_relax(*operands)

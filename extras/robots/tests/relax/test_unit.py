@@ -5,17 +5,15 @@ import dataclasses
 import numpy as np
 import pytest
 
-import tmesh
+from extras.robots.tests.relax.modelled_engine import ModelledEngine
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.client import EngineClient, RetiredBitstream
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.self_test import list_checks
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION, Command
 from tmesh.core.isa.packets import Status
 from tmesh.support.errors import EngineError, LinkError
-from tmesh_hw.ip.package import module_name
 from tmesh_robots.relax.golden import relax as golden
 from tmesh_robots.sim.relax_operands import draw_operands
 from tmesh_robots.sim.relax_packets import draw_requests, relax_config
@@ -25,33 +23,9 @@ BOARD = CONFIGS["ecpix5-trail"]
 SMALL = dataclasses.replace(BOARD, relax_bodies=8, relax_links=6, relax_rows=800)
 
 
-class ModelledEngine(EngineDevice):
-    """A device before the model of an engine, which lists the header of each packet."""
-
-    name, info = "modelled engine", None
-
-    def __init__(self, config: CoreConfig) -> None:
-        super().__init__(config)
-        self.engine, self._client = EngineModel(config), EngineClient(config, 1, self._exchange)
-        self.sent, self.exchanges, self.is_cut = [], 0, False
-        self._client.identify()
-
-    def count_records(self, command: Command) -> list[int]:
-        return [last + 1 for code, last in self.sent if code == command]
-
-    def _exchange(self, words, last, answers):
-        packets = np.split(words, np.flatnonzero(last) + 1)[:-1]
-        self.sent = [(sent.flat[0] & 0xFF, sent.flat[1]) for sent in packets]
-        self.exchanges += 1
-        replies = np.concatenate(list(map(self.engine.execute, packets)))
-        if self.is_cut:
-            raise LinkError("the replies were lost")
-        return replies
-
-
-def compare(device: EngineDevice, operands: tuple, noisy=False, seed=0, exempt=()) -> None:
+def compare(device: ModelledEngine, operands: tuple, noisy=False, seed=0, exempt=()) -> None:
     is_exempt = np.isin(np.arange(len(operands[0].links)), exempt)
-    reply = device.run_relax(*operands, noisy=noisy, seed=seed, exempt=is_exempt)
+    reply = device.units.run_relax(*operands, noisy=noisy, seed=seed, exempt=is_exempt)
     np.testing.assert_equal(vars(reply), vars(golden.relax(*operands, noisy & ~is_exempt, seed)))
 
 
@@ -69,12 +43,12 @@ def test_lanes_passes_and_words_change_no_bit(lanes, bodies, link, extreme) -> N
         device, draw(lanes, extreme=extreme, bodies=bodies, links=3), True, seed=link, exempt=[1]
     )
     assert device.count_records(Command.READ_LOSSES) == [1] * (32 // lanes)
-    assert (device.has_relax, dict(device.fallbacks)) == (True, {})
+    assert not device.units.fallbacks
 
 
 @pytest.mark.parametrize("name", [name for name in CONFIGS if name.endswith("-trail")])
 def test_the_host_tells_the_engines_for_trails_apart(name) -> None:
-    assert ModelledEngine(CONFIGS[name])._client.recognise() == CONFIGS[name]
+    assert ModelledEngine(CONFIGS[name]).client.recognise() == CONFIGS[name]
 
 
 def test_only_changed_records_travel_again() -> None:
@@ -90,7 +64,7 @@ def test_no_seed_or_exempt_link_outlasts_its_call() -> None:
     device, operands = ModelledEngine(SMALL), draw(sweeps=1)
     for seed, exempt in (65535, [0]), (65535, [0]), (65535, [2]), (1, [2]), (0, []):
         compare(device, operands, True, seed, exempt)
-    assert not device.fallbacks
+    assert not device.units.fallbacks
 
 
 def test_a_link_has_its_flag_and_seed_in_the_padding_of_release_0_4() -> None:
@@ -101,10 +75,7 @@ def test_a_link_has_its_flag_and_seed_in_the_padding_of_release_0_4() -> None:
 
 
 @pytest.mark.slow  # the host's kernel compiles
-@pytest.mark.parametrize("is_old", [False, True])
-def test_a_unit_that_ignores_seeds_is_either_old_and_helped_or_faulty(is_old, monkeypatch) -> None:
-    if is_old:
-        monkeypatch.setattr("tmesh.core.isa.identity.RELAX_HAS_SEED", 0)
+def test_the_self_test_finds_a_unit_that_ignores_seeds() -> None:
     device = ModelledEngine(SMALL)
     execute, zero = device.engine.relax.execute, np.zeros(1, np.int64)
     padding = {"exempt": zero, "mixed_seed": zero}
@@ -112,14 +83,16 @@ def test_a_unit_that_ignores_seeds_is_either_old_and_helped_or_faulty(is_old, mo
         command, records | padding if command == Command.WRITE_BODY_LINKS else records
     )
     [check] = [check for check in list_checks(SMALL) if check.name == "RELAX"]
-    assert check.run(device).is_right == is_old
+    assert not check.run(device.core).is_right
     compare(device, draw(), noisy=True)
     compare(device, draw(), noisy=False, seed=5, exempt=[1])
-    assert not device.fallbacks
-    if is_old:
-        compare(device, draw(), noisy=True, seed=5)
-        compare(device, draw(), noisy=True, exempt=[1])
-        assert device.fallbacks == {"unsupported": 2}
+    assert not device.units.fallbacks
+
+
+def test_a_bitstream_without_seeds_is_retired(monkeypatch) -> None:
+    monkeypatch.setattr("tmesh.core.isa.identity.RELAX_HAS_SEED", 0)
+    with pytest.raises(RetiredBitstream):
+        ModelledEngine(SMALL)
 
 
 def test_all_tables_travel_again_after_a_failed_exchange() -> None:
@@ -127,7 +100,7 @@ def test_all_tables_travel_again_after_a_failed_exchange() -> None:
     compare(device, draw(0))
     device.is_cut = True
     with pytest.raises(LinkError):
-        device.run_relax(*draw(1))
+        device.units.run_relax(*draw(1))
     device.is_cut = False
     compare(device, draw(0))
 
@@ -155,7 +128,7 @@ def test_a_long_schedule_travels_in_packets_that_each_reply_within_a_millisecond
 def test_the_host_computes_what_the_engine_cannot_and_counts_it(config, cause) -> None:
     device = ModelledEngine(config)
     compare(device, draw())
-    assert (dict(device.fallbacks), device.has_relax) == ({cause: 1}, cause == "capacity")
+    assert device.units.fallbacks == {cause: 1}
     assert not device.count_records(Command.RELAX)
 
 
@@ -192,7 +165,7 @@ def test_a_record_holds_its_fields_from_the_lowest_bit_up() -> None:
     [BOARD, dataclasses.replace(BOARD, relax_lanes=2, relax_rows=65535), CONFIGS["ecpix5-map"]],
 )
 def test_an_engine_reveals_its_unit_to_a_host_that_does_not_know_it(config) -> None:
-    client = EngineClient(CoreConfig(), 1, ModelledEngine(config)._exchange)
+    client = EngineClient(CoreConfig(), ModelledEngine(config)._exchange)
     assert client.recognise() == config
 
 
@@ -203,11 +176,7 @@ def test_an_impossible_unit_is_refused() -> None:
         return replies
 
     with pytest.raises(EngineError, match=r"impossible size: relax_lanes .* not 9"):
-        EngineClient(BOARD, 1, exchange).identify()
-
-
-def test_a_core_without_relax_keeps_the_exported_name_of_release_0_3() -> None:
-    assert module_name(tmesh.CoreConfig(gossip_lanes=2)) == "tmesh_159fdd35cef6563d"
+        EngineClient(BOARD, exchange).identify()
 
 
 @pytest.mark.parametrize(
@@ -219,7 +188,7 @@ def test_a_core_without_relax_keeps_the_exported_name_of_release_0_3() -> None:
         ({"relax_lanes": 0}, "relax_bodies must be 0 without relax_lanes, not 512"),
         ({"relax_bodies": 7}, "relax_bodies must be even, not 7"),
         ({"relax_rows": 1 << 16}, "relax_rows must be .* not 65536"),
-        ({"lanes": 1, "arithmetic": 2}, "relax_lanes must be 0 without arithmetic 3"),
+        ({"arithmetic": 2}, "arithmetic must be 3 without a tensor unit, not 2"),
     ],
 )
 def test_a_configuration_names_its_bad_field(changes, message) -> None:

@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tmesh.simulation.adversaries.colluders import COLLUDERS
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
 
 
 def run_swarm(question: dict[str, Any], **keys: Any) -> SectionResult:
@@ -71,10 +71,13 @@ def test_the_map_is_the_true_shape_that_best_fits_the_stated_positions() -> None
     assert mapped == pytest.approx(turn.apply(true) + stated.mean(axis=0), abs=0.5)
 
 
-def test_a_map_is_refused_on_an_open_device_of_another_design() -> None:
+def test_a_map_is_fused_on_the_model_beside_an_open_core_of_another_design() -> None:
     scenario = Scenario(agents=7, question={"kind": "map"}, topology={"radius": 1})
-    with pytest.raises(NotSupported, match=r"the kind map needs .* ecpix5-map"):
-        tmesh.run(scenario, tmesh.open_device("model", "ecpix5-tensor"))
+    beside, alone = (
+        tmesh.run(scenario, tmesh.open_core("model", config)).certificates[0].verdict
+        for config in ("ecpix5-tensor", "ecpix5-map")
+    )
+    assert beside == alone
 
 
 @pytest.mark.parametrize(

@@ -81,18 +81,6 @@ def round_sets(
     return first, second, shares, points * np.arange(sets + 1)
 
 
-def solve_float(a: FloatArray, b: FloatArray, weights: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """Diagonalise Horn's matrix in float64; see `Solver`."""
-    covariance = np.einsum("sp,spi,spj->sij", weights, b, a)
-    trace, transposed = np.einsum("sii->s", covariance), covariance.swapaxes(1, 2)
-    horn = np.zeros((len(a), 4, 4))
-    horn[:, 0, 0] = trace
-    horn[:, 1:, 0] = (covariance - transposed)[:, [1, 2, 0], [2, 0, 1]]
-    horn[:, 1:, 1:] = covariance + transposed - trace[:, None, None] * np.eye(3)
-    values, vectors = np.linalg.eigh(horn, "L")
-    return vectors[..., 3], values
-
-
 def _condense_sets(
     a: FloatArray, b: FloatArray, weights: FloatArray
 ) -> tuple[FloatArray, FloatArray, FloatArray]:

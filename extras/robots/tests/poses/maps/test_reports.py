@@ -7,7 +7,7 @@ import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tests.sw.fusion.vectors import EVIDENCE
-from tmesh import InvalidInput, NotSupported, Sensor, Sightings, fuse, open_device
+from tmesh import InvalidInput, Sensor, Sightings, fuse, open_core
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence, to_plain
@@ -61,15 +61,10 @@ def test_checked_points_cannot_change():
     assert evidence.seen["pad"].tolist() == [1, 1, 1]
 
 
-def test_fuse_refuses_a_device_that_cannot_compute_the_map():
-    with pytest.raises(NotSupported, match="the kind map needs"):
-        fuse(EVIDENCE["map"], device="reference")
-
-
-@pytest.mark.parametrize(("name", "config"), [("reference", "default"), ("model", "icebreaker")])
-def test_the_collapse_computes_a_map_on_the_model_for_any_other_device(name, config):
+@pytest.mark.parametrize("config", ["ulx3s-25f-tensor", "ecpix5-trail"])
+def test_the_collapse_computes_a_map_on_the_model_for_any_other_design(config):
     reports = {i: encode_evidence(entry, i) for i, entry in enumerate(EVIDENCE["map"])}
-    fused = collapse(reports, 5, 1, open_device(name, config))
+    fused = collapse(reports, 5, 1, open_core("model", config))
     assert fused.verdict == fuse(EVIDENCE["map"]).verdict
 
 
@@ -156,7 +151,7 @@ def draw_hostile_swarm(rng):
 
 @pytest.mark.long
 def test_no_legal_report_makes_the_collapse_raise_or_warn():
-    device, maps = open_device("model"), 0
+    device, maps = open_core("model"), 0
     for seed in range(200):
         rng = np.random.default_rng(seed)
         evidence = draw_hostile_swarm(rng)

@@ -5,7 +5,7 @@ import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tests.sw.fusion.builders import scatter, shift, turn
-from tmesh import Sensor, Sightings, fuse, open_device
+from tmesh import Sensor, Sightings, fuse, open_core
 from tmesh.fusion import collapse, encode_evidence
 
 ROBOTS, TAGS = scatter(3), dict(zip("abcd", scatter(4), strict=True))
@@ -27,7 +27,7 @@ def test_one_common_pose_links_two_robots_and_the_map_has_only_the_landmarks_poi
     assert (fused.value.support, fused.pruned) == ({0: 0, 1: 0, "a": 2}, ())
     assert fused.value.landmarks["a"] == pytest.approx(see_tags(0, "a")["a"].translation, abs=0.01)
     reports = {author: encode_evidence(entry, author) for author, entry in enumerate(evidence)}
-    assert collapse(reports, 2, 0, open_device("model", "ecpix5-map")).verdict == fused.verdict
+    assert collapse(reports, 2, 0, open_core("model", "ecpix5-map")).verdict == fused.verdict
 
 
 def test_the_pose_of_an_agent_that_abstains_links_its_observers():

@@ -6,7 +6,7 @@ import functools
 import numpy as np
 import pytest
 
-from tmesh import Drift, Sensor, fuse, open_device
+from tmesh import Drift, Sensor, fuse, open_core
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh_robots.poses.trails.messages import report
 from tmesh_robots.poses.trails.messages.report_bytes import round_noise
@@ -76,7 +76,7 @@ def collapse_reports(reports, faults):
     encoded = {author: encode_evidence(entry, author) for author, entry in enumerate(reports)}
     for author, data in encoded.items():
         check_report(data, author, len(reports))
-    fused = collapse(encoded, len(reports), faults, open_device("model"))
+    fused = collapse(encoded, len(reports), faults, open_core("model"))
     assert Value.decode(fused.verdict.encoded) == fused.verdict
     return fused
 

@@ -18,7 +18,7 @@ def list_signatures():
     kernels = [own for own in gc.get_objects() if issubclass(type(own), Dispatcher)]
     return {(own.py_func, types) for own in kernels for types in own.overloads}
 
-SAMPLES["trail"].compute_digest(tmesh.open_device("model"))
+SAMPLES["trail"].compute_digest(tmesh.open_core("model"))
 warm = list_signatures()
 for seed in range(100, 112):
     track_mission(seed, "hostile" if seed % 3 == 0 else "")

@@ -215,7 +215,7 @@ class World:
 def collapse_tick(reports, checkpoint, faults=1, **options):
     """Fuse one tick as a stream does."""
     encoded = {author: encode_evidence(report, author) for author, report in enumerate(reports)}
-    device = tmesh.open_device("model", "ecpix5-trail")
+    device = tmesh.open_core("model", "ecpix5-trail")
     return collapse(encoded, len(reports), faults, device, checkpoint=checkpoint, **options)
 
 

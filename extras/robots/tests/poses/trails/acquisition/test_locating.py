@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tmesh import Drift, Sensor, Trail, fuse, open_device
-from tmesh.core.devices.model import GoldenDevice
+from tmesh import Drift, Sensor, Trail, fuse, open_core
 from tmesh.fusion import collapse, encode_evidence
 from tmesh_robots.poses.trails.sample import record_sample
 from tmesh_robots.simulation.false_ranges import falsify
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.scores import score_map
+from tmesh_robots.units import open_golden_poses
 
 RADIO = Sensor(metres=0.05, range_share=0)
 HOMES = np.array([[0, 0, 2], [7, 1, 5], [6, 8, 3], [-1, 7, 6], [3, 4, 1], [10, 5, 4], [3, -4, 7]])
@@ -269,10 +269,10 @@ def test_the_bits_of_a_value_stay_as_they_are():
 def test_the_order_of_the_reports_changes_no_bit():
     trails = draw_flight(7, 0, bias=0.5).to_trails()
     reports = {author: encode_evidence(trails[author], author) for author in range(6, -1, -1)}
-    assert collapse(reports, 7, 2, open_device("model")).verdict == fuse(trails).verdict
+    assert collapse(reports, 7, 2, open_core("model")).verdict == fuse(trails).verdict
 
 
 @pytest.mark.slow
 def test_the_golden_models_give_the_bits_of_the_tuned_ones():
     trails = record(3, range_to([*range(3), "gate"]), seconds=10)
-    assert fuse(trails, device=GoldenDevice("ecpix5-trail")) == fuse(trails)
+    assert fuse(trails, device=open_golden_poses("ecpix5-trail")) == fuse(trails)

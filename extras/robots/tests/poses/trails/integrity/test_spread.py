@@ -69,7 +69,7 @@ def test_a_node_is_sharp_if_its_entropy_is_below_that_of_a_spread_by_the_limit()
     rotations = to_complex(poses)[2]
     lengths = abs((rotations[:, 1:] / rotations[:, :1]).mean(axis=1))
 
-    core = FusionCore(tmesh.open_device("model", "ecpix5-trail"))
+    core = FusionCore(tmesh.open_core("model", "ecpix5-trail"))
     positions, headings, mean = judge_spread(poses, np.ones(9, bool), (0.5, 0.2), core)
     assert positions.tolist() == [entropy < limit for entropy in entropies]
     assert headings.tolist() == (lengths > np.cos(0.2)).tolist()

@@ -12,7 +12,7 @@ ROBOTS, FAULTS, LIARS, RETURN = 7, 2, (5, 6), 120
 
 def test_liars_that_return_with_one_honest_robot_cannot_blur_the_track_by_their_backlogs():
     world, backlogs = World(0, ROBOTS, steps=RETURN), [*map(TrailBacklog, range(ROBOTS))]
-    device, checkpoint = tmesh.open_device("model", "ecpix5-trail"), b""
+    device, checkpoint = tmesh.open_core("model", "ecpix5-trail"), b""
     for now, trails, truth in world.replay(range(30, RETURN + 1, 5)):
         reports = dict(enumerate(trail.to_report() for trail in trails))
         for robot, report in reports.items():

@@ -8,6 +8,7 @@ import tmesh
 from extras.robots.tests.poses.trails.worlds import World
 from tmesh_robots.poses.trails.tracking import tick
 from tmesh_robots.sim.engine_cycles import CountingDevice
+from tmesh_robots.units import find_units
 
 STEPS = ("predict", "build_graph", "update", "assess", "join_nodes")
 
@@ -49,9 +50,10 @@ def test_a_tick_gives_the_same_bits_whatever_ran_before():
 
 def test_a_tick_takes_two_exchanges_and_the_twins_share_the_rows_of_the_bank(monkeypatch):
     engine, batches = CountingDevice("ecpix5-trail"), []
-    run_batch = engine.run_relax_batch
+    units = find_units(engine)
+    run_batch = units.run_relax_batch
     monkeypatch.setattr(
-        engine, "run_relax_batch", lambda calls: batches.append(calls) or run_batch(calls)
+        units, "run_relax_batch", lambda calls: batches.append(calls) or run_batch(calls)
     )
     ticks = World(2, sensors=("ranges", "heights"), steps=45).replay(range(29, 45))
     fused = tmesh.fuse(next(ticks)[1])

@@ -11,6 +11,7 @@ from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import EngineError
+from tmesh_robots.geometry.client import GeometryClient
 from tmesh_robots.geometry.golden import align, compose, pauli_sweeps
 
 F = CONFIGS["ecpix5-map"].f
@@ -27,9 +28,9 @@ def connect(link, change=lambda packet: None):
             change(packet.reshape(-1))
         return np.resize(np.concatenate([*map(engine.execute, packets)]), (answers, link // 32))
 
-    client = EngineClient(config, 1, exchange)
+    client = EngineClient(config, exchange)
     client.identify()
-    return client.geometry
+    return GeometryClient(client.send_requests, config, config.agents, config.links)
 
 
 def draw(*shape):

@@ -1,4 +1,4 @@
-"""The golden model of arithmetic 3. The lab's test_accuracy.py has its bounds against float64."""
+"""The golden model of the geometry unit. The lab's test_accuracy.py has its errors."""
 
 import hashlib
 
@@ -6,15 +6,15 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import InvalidInput, NotSupported, density, open_device
-from tmesh.core.devices.model import GoldenDevice
-from tmesh.core.isa.opcodes import Opcode
+from tmesh import InvalidInput, density
+from tmesh.core.devices.software import open_golden
 from tmesh.core.tensor.golden import bounds
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh_robots.geometry.golden import pauli_sweeps
+from tmesh_robots.units import find_units, open_golden_poses
 
-DEVICE = GoldenDevice("ecpix5-map")
-Q, ONE = DEVICE.config.q, 1 << 16
+UNITS = find_units(open_golden_poses("ecpix5-map"))
+Q, ONE = UNITS.core.config.q, 1 << 16
 
 
 def quantise(rotations: Rotation) -> np.ndarray:
@@ -26,7 +26,7 @@ def project(axes: np.ndarray) -> Rotation:
     a = np.concatenate([axes, -axes], axis=1).reshape(-1, 3)
     b = np.tile(np.concatenate([np.eye(3), -np.eye(3)]), (len(axes), 1))
     weights = np.tile([ONE // 6, ONE // 6, ONE // 6 + 2], 2 * len(axes))
-    reply = DEVICE.run_align(a, Q.quantise(b), weights, 6 * np.arange(len(axes) + 1))
+    reply = UNITS.run_align(a, Q.quantise(b), weights, 6 * np.arange(len(axes) + 1))
     return Rotation.from_quat(reply.rotation, scalar_first=True)
 
 
@@ -40,8 +40,8 @@ def test_a_pauli_step_is_the_evolve_of_the_general_blocks() -> None:
     states = Q.quantise(np.stack([rho.real, rho.imag], axis=-1))
     for angle in (0.1, np.pi / 4, 1.5, -1):
         coupling = Q.quantise([[np.cos(angle), np.sin(angle)]])
-        rho = density(Q.value(DEVICE.run_pauli_sweeps(axes, links, coupling)) / 2)
-        general = DEVICE.run_sweeps(states, links, coupling)
+        rho = density(Q.value(UNITS.run_pauli_sweeps(axes, links, coupling)) / 2)
+        general = open_golden().run_sweeps(states, links, coupling)
         errors = np.stack([rho.real, rho.imag], axis=-1) * ONE - general
         assert np.abs(errors).max() <= bounds.PAULI_STEP
         assert np.abs(general - states).max() > 100 * bounds.PAULI_STEP
@@ -54,7 +54,7 @@ def test_a_noise_free_chain_of_600_does_not_drift() -> None:
     rotations = quantise(frames[first] * frames[first + 1].inv())
     links = ColouredLinks(np.column_stack([first, first + 1]), rotations, first % 2)
     axes = Q.quantise(frames.as_matrix().swapaxes(1, 2))
-    swept = DEVICE.run_pauli_sweeps(axes, links, Q.quantise(np.full((1000, 2), 0.5**0.5)))
+    swept = UNITS.run_pauli_sweeps(axes, links, Q.quantise(np.full((1000, 2), 0.5**0.5)))
     assert np.degrees((project(swept) * frames.inv()).magnitude()).max() < 0.02
 
 
@@ -69,13 +69,14 @@ def test_six_axes_give_their_rotation_within_a_two_hundredth_of_a_degree() -> No
 
 
 def test_overflow_clips_and_is_counted() -> None:
-    device, large = GoldenDevice("ecpix5-map"), np.array([[Q.max, 0, 0, 0], [Q.min, 0, 0, 0]])
-    assert device.run_compose(large, large[[0, 0]])[:, 0].tolist() == [Q.max, Q.min]
+    device = open_golden_poses("ecpix5-map")
+    units, large = find_units(device), np.array([[Q.max, 0, 0, 0], [Q.min, 0, 0, 0]])
+    assert units.run_compose(large, large[[0, 0]])[:, 0].tolist() == [Q.max, Q.min]
     assert device.saturations == 2
-    reply = device.run_align(large[:, :3], large[:, :3], np.full(2, ONE // 2), np.array([0, 2]))
+    reply = units.run_align(large[:, :3], large[:, :3], np.full(2, ONE // 2), np.array([0, 2]))
     assert (reply.saturated.tolist(), reply.rotation.any(), device.saturations) == ([True], 0, 3)
     links = ColouredLinks(np.array([[0, 1]]), large[:1], np.array([0]))
-    axes = device.run_pauli_sweeps(np.full((2, 3, 3), ONE), links, np.array([[0, ONE]]))
+    axes = units.run_pauli_sweeps(np.full((2, 3, 3), ONE), links, np.array([[0, ONE]]))
     assert axes.tolist() == [[[Q.max] * 3] * 3, [[Q.min] * 3] * 3]
     assert device.saturations == 3 + 18
 
@@ -84,30 +85,23 @@ def test_the_bits_never_change() -> None:
     """Certificates depend on every bit. The operands need no random generator."""
     numbers = np.arange(1, 4001) ** 3 * 2654435761 % 65521 - 32760
     a, b = numbers[:1200].reshape(2, -1, 3)
-    reply = DEVICE.run_align(a, b, np.full(200, ONE // 8), 8 * np.arange(26))
+    reply = UNITS.run_align(a, b, np.full(200, ONE // 8), 8 * np.arange(26))
     p, q = 2 * numbers[:1600].reshape(2, -1, 4)
     matrices, weights = pauli_sweeps.to_matrices(p, 16), pauli_sweeps.to_weights(q[:, :2], 16)
     mixed = pauli_sweeps.step(a, b, matrices, weights, 16)
-    results = [*vars(reply).values(), DEVICE.run_compose(p, q), *mixed]
+    results = [*vars(reply).values(), UNITS.run_compose(p, q), *mixed]
     digest = hashlib.sha256(b"".join(each.astype("<i8").tobytes() for each in results))
     assert digest.hexdigest()[:16] == "824c7fb2fb958f87"
 
 
-def test_matrix_commands_keep_the_bits_of_version_2() -> None:
-    u, x = np.random.default_rng(3).integers(-ONE // 3, ONE // 3, (2, 20, 4, 4, 2))
-    for opcode in Opcode:
-        old, new = (each.run_command(opcode, u, x) for each in (GoldenDevice("ecpix5"), DEVICE))
-        np.testing.assert_equal(vars(new), vars(old))
-
-
 def sweep(pairs=((0, 1),), colours=(0,), axes=(3, 3, 3), rotation=ONE) -> None:
     links = ColouredLinks(np.array(pairs), np.full((len(pairs), 4), rotation), np.array(colours))
-    DEVICE.run_pauli_sweeps(np.zeros(axes, dtype=int), links, np.array([[ONE, 0]]))
+    UNITS.run_pauli_sweeps(np.zeros(axes, dtype=int), links, np.array([[ONE, 0]]))
 
 
 def align(weights=(ONE, ONE), starts=(0, 1, 2), pairs=2) -> None:
     points = np.zeros((pairs, 3), dtype=int)
-    DEVICE.run_align(points, points, np.array(weights), np.array(starts))
+    UNITS.run_align(points, points, np.array(weights), np.array(starts))
 
 
 REFUSALS = {
@@ -118,8 +112,8 @@ REFUSALS = {
     "colours must ascend": lambda: sweep([(0, 1), (1, 2)], (1, 0)),
     "name agent 1 twice": lambda: sweep([(0, 1), (1, 2)], (5, 5)),
     "name agent 2 twice": lambda: sweep([(2, 2)]),
-    "b must have the shape of a": lambda: DEVICE.run_compose([[0] * 4], [[0] * 4] * 2),
-    "a must be integers": lambda: DEVICE.run_compose([[0.5] * 4], [[0] * 4]),
+    "b must have the shape of a": lambda: UNITS.run_compose([[0] * 4], [[0] * 4] * 2),
+    "a must be integers": lambda: UNITS.run_compose([[0.5] * 4], [[0] * 4]),
     "must sum to 65536": lambda: align(weights=(ONE, ONE - 1)),
     "must not be negative": lambda: align((ONE + 1, -1), (0, 2)),
     "starts must run from 0 to 2": lambda: align(starts=(0, 1)),
@@ -132,8 +126,3 @@ REFUSALS = {
 def test_bad_operands_are_named(message: str, call) -> None:
     with pytest.raises(InvalidInput, match=message):
         call()
-
-
-def test_the_float_device_has_no_integer_commands() -> None:
-    with pytest.raises(NotSupported, match="no integer commands"):
-        open_device("reference").run_compose(np.zeros((1, 4), int), np.zeros((1, 4), int))
