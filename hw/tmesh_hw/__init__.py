@@ -8,11 +8,11 @@
 The other packages are:
 
 - `numbers` and `blocks` hold the arithmetic, queues and memories that they are built from.
-- `matrix` and `eigen` have them in any format, for the other engines and for export.
+- `eigen` schedules the eigensolver's programs, and has its parallel form.
 - `engine` feeds them from command packets.
 - `link` and `ethernet` carry those packets between host and board.
 - `vendor`, `boards`, `synthesis` and `asic` build for an FPGA or an ASIC process.
 - `catalogue`, `export` and `ip` write Verilog for other designs.
 
-The units for poses are in `tmesh_robots.hw`, and the older designs in `tmesh_legacy.hw`.
+The units for poses are in `tmesh_robots.hw`.
 """

@@ -35,7 +35,7 @@ _FLIP_FLOPS = (
 )
 
 #: Names of cells that a report counts.
-CELLS = ("lut", "ff", "dsp", "bram", "spram")
+CELLS = ("lut", "ff", "dsp", "bram")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,10 +75,14 @@ def plan(board: Board) -> tuple[BuildPlan, int]:
     change it. The design reports its digest to the host, and so contains it as a constant. That
     constant is set to zero for hashing.
     """
-    circuit = _plan(board, 0).files["top.il"]
-    text = circuit.encode() if isinstance(circuit, str) else circuit
-    digest = int.from_bytes(hashlib.sha256(text).digest()[:16], "little")
+    digest = int.from_bytes(hashlib.sha256(write_circuit(board).encode()).digest()[:16], "little")
     return _plan(board, digest), digest
+
+
+def write_circuit(board: Board) -> str:
+    """Return the RTLIL of `board` with a digest of zero, which is the same for the same circuit."""
+    circuit = _plan(board, 0).files["top.il"]
+    return circuit if isinstance(circuit, str) else circuit.decode()
 
 
 def _plan(board: Board, digest: int) -> BuildPlan:
@@ -129,10 +133,9 @@ def build(board: Board, root: Path) -> Bitstream:
                 if command[0] == "yosys":
                     _place_macros(board, folder / "top.json")
             done.touch()
-    file = next(path for path in (folder / "top.bin", folder / "top.bit") if path.exists())
     report = read_report(folder / "report.json", board.vendor)
-    check_untimed(board, report)
-    return Bitstream(board, folder, file, digest, report)
+    check_crossing(board, report)
+    return Bitstream(board, folder, folder / "top.bit", digest, report)
 
 
 def _place_macros(board: Board, netlist: Path) -> None:
@@ -145,23 +148,16 @@ def _place_macros(board: Board, netlist: Path) -> None:
         raise ToolError(f"{board.title}: {error}") from None
 
 
-def check_untimed(board: Board, report: RoutingReport) -> None:
-    """Raise `ToolError` if a routed design misses a limit that nextpnr does not enforce.
+def check_crossing(board: Board, report: RoutingReport) -> None:
+    """Raise `ToolError` if a routed design has too long a path between two clocks.
 
-    nextpnr leaves part of a multiplier's delay out of its timing, so the slack must cover that
-    part. A word between two clocks must arrive before its flag has passed two registers.
+    nextpnr does not enforce that limit, but a word must arrive before its flag has passed two
+    registers.
     """
     if not report.crossing < (limit := 2e9 / board.config.clock_hz):
         raise ToolError(
             f"{board.title}: a path between two clocks takes {report.crossing:.1f} ns, but has "
             f"only {limit:.1f} ns; another SEED may do"
-        )
-    spare, needed = 1e3 / report.wanted - 1e3 / report.reached, board.vendor.untimed
-    if not spare >= needed:
-        raise ToolError(
-            f"{board.title}: {report.reached:.1f} MHz leaves {spare:.1f} ns of the period at "
-            f"{report.wanted:.1f} MHz, and the multiplier needs {needed:.1f} ns; another "
-            "SEED may do"
         )
 
 
@@ -178,10 +174,8 @@ def route(bitstream: Bitstream, seed: int) -> RoutingReport:
     changed = {"--seed": str(seed), "--report": report.name, "--log": f"seed-{seed}.tim"}
     for option, value in changed.items():
         command[command.index(option) + 1] = value
-    for option in ("--asc", "--textcfg"):
-        if option in command:
-            at = command.index(option)
-            del command[at : at + 2]
+    output = command.index("--textcfg")
+    del command[output : output + 2]
     run_tool([*command, "--timing-allow-fail"], bitstream.folder)
     return read_report(report, bitstream.board.vendor)
 
@@ -196,7 +190,6 @@ def read_report(path: Path, family: Vendor) -> RoutingReport:
     report: Mapping[str, Any] = json.loads(path.read_text(encoding="utf-8"))
     used = {kind: entry["used"] for kind, entry in report["utilization"].items()}
     cells = {name: used.get(family.cells.get(name), 0) for name in CELLS}
-    cells["ff"] = family.flip_flops(path.with_name("top.json")) or cells["ff"]
     pins = RGMII_CLOCK / 1e6
     clocks = [c for c in report["fmax"].values() if not c["achieved"] >= c["constraint"] == pins]
     clock = min(clocks or report["fmax"].values(), key=lambda c: c["achieved"] / c["constraint"])

@@ -7,8 +7,7 @@ from amaranth.lib.cdc import FFSynchronizer
 
 from tmesh_hw.vendor import vendor_of
 
-#: Seconds of reset after the clock is steady: block memories of iCE40 are empty for some
-#: microseconds after configuration.
+#: Seconds of reset after the clock is steady, as a margin for the chip's start-up.
 SETTLE = 15e-6
 
 

@@ -43,12 +43,10 @@ class StatusLights(wiring.Component):
 def add_leds(m: Module, platform: Any, lights: StatusLights, linked: Signal) -> None:
     """Show clock, link and traffic on the platform's first three LEDs, in this order.
 
-    RGB LEDs show them in red, green and blue. With only two LEDs, traffic inverts the link's.
+    RGB LEDs show them in red, green and blue.
     """
     shown: list[Value | int] = [lights.heartbeat, linked, lights.traffic]
     leds = [platform.request(*key, dir="-") for key in platform.resources if key[0] == "led"]
-    if len(leds) == 2:
-        shown[1] = linked ^ lights.traffic
     driven = list(zip(leds, shown, strict=False))
     for name, number in platform.resources:
         if name == "rgb_led":

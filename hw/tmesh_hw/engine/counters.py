@@ -1,4 +1,4 @@
-"""The engine's performance counters, such as cycles, stalls and saturations."""
+"""The engine's performance counters, of cycles and saturations."""
 
 from typing import Any
 
@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh_hw.numbers.onehot_mux import onehot_mux
 
-#: Bits of a step: up to three lanes, a round and a matrix may count at once.
+#: Bits of a step. One would do, but the routed circuits have three.
 STEP = 3
 
 

@@ -43,25 +43,13 @@ def list_formats(block: Any) -> dict[str, int | str]:
             return {"x": FRACTION, "*": FRACTION + EXTRA_BITS}
         case "SizedJacobiBlock" | "ParallelJacobiBlock":
             return {"x": block.form.f, "*": block.form.f + EXTRA_BITS}
-        case "TriangleJacobi":
-            return {"*": block.solver.format.f, "values": block.solver.format.fraction}
         case "Cordic":
             return {"*": block.format.fraction, "z": block.format.angle}
-        case "Kronecker":
-            return {"*": block.f, "k": f"{block.f} fraction bits, or one more with the flag fine"}
-        case "OperatorMac":
-            return {"*": block.f, "x": _ANY_FORMAT, "y": f"{block.f} fraction bits more than x"}
-        case "PartialTrace":
-            return {"x": _ANY_FORMAT, "r": _LIKE_OPERAND}
         case "Normalise":
             return {"*": block.f, "y": 2 * block.f + 1}
-        case "TwoBodyDatapath":
-            return {"*": block.config.f, "opcode": _INTEGER}
-        case "Auditor":
-            return {"*": block.f, "squarings": _INTEGER}
         case "Quotient":
             return {"*": _INTEGER, "r": block.f}
-        case "PatientLane" | "RegistrationBlock":
+        case "RegistrationBlock":
             return {"*": block.f}
         case "GossipBlock":
             return {**_COMMAND, "*": block.f, "record": f"Indices, or {block.f} fraction bits"}

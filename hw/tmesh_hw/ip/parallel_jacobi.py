@@ -49,7 +49,7 @@ class ParallelJacobiBlock(WordSolver):
         form = JacobiForm(n, f, vectors)
         self.schedule = StepSchedule(form)
         self._store = BlockStore(self.schedule)
-        self.interval, self.latency, _ = count_cycles(form, max(STEPS[n]))
+        self.interval, self.latency = count_cycles(form, max(STEPS[n]))
         self.limits = bounds.PARALLEL_JACOBI[n]
         self.typical_errors = bounds.TYPICAL_PARALLEL_JACOBI[n]
         super().__init__(form, SortedReader(store=self._store.layout, lanes=1))

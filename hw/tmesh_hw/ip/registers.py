@@ -32,9 +32,9 @@ class Register:
 REGISTERS = (
     Register(0x00, "identity", '"TMSH" in ASCII, T in the lowest byte'),
     Register(0x04, "version", "version of the packets"),
-    Register(0x08, "format", "bytes, lowest first: f, gossip_lanes, lanes, cordics"),
-    Register(0x0C, "states", "resident states that fit"),
-    Register(0x10, "operators", "operators that the core keeps"),
+    Register(0x08, "format", "bytes, lowest first: f, 0, 0, cordics"),
+    Register(0x0C, "states", "qubits that a tensor engine stores; else 0"),
+    Register(0x10, "operators", "operators that a tensor engine stores; else 16"),
     Register(0x14, "control", "bit 0: hold the engine in reset, states and operators kept", True),
     Register(0x18, "pending", "commands without their reply so far"),
     *(

@@ -49,7 +49,7 @@ class SizedJacobiBlock(WordSolver):
         form = JacobiForm(n, f, vectors)
         self.lanes = checks.choice("lanes", lanes, (1, 2, 4, 8))
         self._microcode = SizedMicrocode(form)
-        self.interval, self.latency, _ = count_cycles(form, lanes)
+        self.interval, self.latency = count_cycles(form, lanes)
         self.capacity = lanes * self._microcode.slots
         self.limits = bounds.SIZED_JACOBI[n]
         self.typical_errors = bounds.TYPICAL_SIZED_JACOBI[n]

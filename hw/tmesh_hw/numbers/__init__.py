@@ -2,6 +2,6 @@
 
 from .complex import Complex, matrix
 from .onehot_mux import onehot_mux
-from .rounding import clip, round_shift, saturate
+from .rounding import round_shift, saturate
 
-__all__ = ["Complex", "clip", "matrix", "onehot_mux", "round_shift", "saturate"]
+__all__ = ["Complex", "matrix", "onehot_mux", "round_shift", "saturate"]

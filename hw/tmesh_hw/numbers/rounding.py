@@ -4,9 +4,6 @@ Slices and ``Cat`` of signed values are unsigned in Amaranth, so everything here
 explicitly; use these functions instead of slicing.
 """
 
-from collections.abc import Callable
-from typing import Any
-
 from amaranth import Cat, Const, Mux, Value
 
 from tmesh.support.errors import InvalidInput
@@ -33,21 +30,17 @@ def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
     The flag stays low for values at most `slack` beyond the range: see
     `tmesh.core.numeric.saturate`.
     """
-    value, terms = clip(value, width, slack)
+    value, terms = _clip(value, width, slack)
     return value, terms.any()
 
 
-def clip(
-    value: Value, width: int, slack: int = 0, kept: Callable[[Any], Any] = lambda value: value
-) -> tuple[Value, Value]:
+def _clip(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
     """Clip a signed `value` to ``signed(width)``; return it with a two-bit overflow signal.
 
-    The value overflowed if either bit is set. Unlike `saturate`, this leaves the OR to the caller,
-    who can register the bits first.
+    The value overflowed if either bit is set.
 
     slack: values at most this far beyond the range are clipped without reporting an overflow. It
        must be 0 or a power of two.
-    kept: a function that is applied to each intermediate signal, for example to register it.
     """
     # A power of two saves an adder.
     if slack & (slack - 1):
@@ -56,15 +49,15 @@ def clip(
     if not value.shape().signed:
         value = Cat(value, Const(0, 1)).as_signed()
     if len(value) <= width:
-        return kept(value), Const(0, 2)
+        return value, Const(0, 2)
     # Compare the high bits with the sign. Test the low bits for both signs, because selecting by
     # the sign first would fan it out to all of them.
     sign = value[-1]
     away = value[width - 1 : -1] ^ sign.replicate(len(value) - width)
     below = value[max(0, slack.bit_length() - 1) : width - 1]
-    far, by_one = kept(away[1:].any()), kept(away[0])
-    near = kept(Cat(below.any(), ~below.all())) if slack else Const(0b11, 2)
-    fits, value = kept(~away.any()), kept(Cat(value[: width - 1], sign))
+    far, by_one = away[1:].any(), away[0]
+    near = Cat(below.any(), ~below.all()) if slack else Const(0b11, 2)
+    fits, value = ~away.any(), Cat(value[: width - 1], sign)
     limit = ~value[-1].replicate(width - 1)
     flags = Cat(far, by_one & Mux(value[-1], near[1], near[0]))
     return Cat(Mux(fits, value[:-1], limit), value[-1]).as_signed(), flags

@@ -61,7 +61,7 @@ class TensorJacobi(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.tensor.golden.jacobi.eigh` in arithmetic 2. The input is in
+    The bits are those of `tmesh.core.tensor.golden.jacobi.eigh`. The input is in
     Q(2,16), with ‖X‖₂ < 2, and results have 22 fraction bits. The manual's page on the eigensolver
     has the measured error. If any number reaches ±3, the result is zero and `saturated` is set.
 

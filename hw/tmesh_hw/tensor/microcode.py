@@ -23,7 +23,7 @@ TASK = struct(small=1, vectors=1)
 #: The numbers of a result: four for the eigenvalues, and four for each quad of the eigenvectors.
 PLACES = 32
 
-#: The fields of `Program.assemble_rows` that only steer the registers of the older solver.
+#: The fields of `Program.assemble_rows` that only steer the registers of the robots' solver.
 _UNUSED = ("store_value", "store_entry", "column", "part", "loaded")
 
 

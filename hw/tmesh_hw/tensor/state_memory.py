@@ -1,4 +1,4 @@
-"""The memory of the resident qubits, which a step reads and later writes back."""
+"""The memory of the stored qubits, which a step reads and later writes back."""
 
 from typing import Any
 

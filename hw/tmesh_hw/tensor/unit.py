@@ -44,7 +44,7 @@ _WRITE_BACK = 5
 class TensorUnit(wiring.Component):
     """Executes the commands of `tmesh.core.isa.commands.TENSOR` on quads.
 
-    A *step* is ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†), for both of two resident qubits. Its pipeline never
+    A *step* is ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†), for both of two stored qubits. Its pipeline never
     stalls, and takes a step every `config.tensor_interval` cycles::
 
         Sweeper ─┬─ StateMemory ─ Kronecker ─ MAC ─ partial trace ─ normalise ─ StateMemory

@@ -48,7 +48,7 @@ def draw_traffic(packets: Packets) -> Traffic:
     """Draw operands for an exported block, and compute their results."""
     block = packets.component
     rng = np.random.default_rng(0)
-    interval, latency, _ = pace(block)
+    interval, latency = pace(block)
     count = _WARM_UP + _MEASURED + math.ceil(latency / interval) + _IN_PORTS
     # Operands of all sizes, most of which overflow or are no states
     limits = np.array([1 << number.width for number in packets.numbers["i"]])
@@ -99,7 +99,7 @@ def _has_golden_model(block: Any) -> bool:
 
 
 def _compute_results(packets: Packets, operands: IntArray) -> IntArray:
-    """Return the golden model's results. For an older block, its Verilated source gives them."""
+    """Return the golden model's results. Without such a model, Verilator computes them."""
     block = packets.component
     if isinstance(block, ComplexMultiply):
         a, b, conjugates = np.split(operands, [2, 4], axis=1)

@@ -3,6 +3,6 @@
 A command travels as a packet of words. Between host and board, frames with a checksum carry these
 words.
 
-Gateware, microcode, models, client, tests and the tables in docs/ all read these definitions.
+Gateware, models, client, tests and the tables in docs/ all read these definitions.
 `commands` has one `CommandSpec` for each command: start there to add one.
 """

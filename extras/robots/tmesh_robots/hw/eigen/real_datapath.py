@@ -1,7 +1,4 @@
-"""The CORDIC, adder and memory banks of the eigensolver that first makes its matrix real.
-
-`CoreConfig` selects this eigensolver with ``arithmetic=2``.
-"""
+"""The CORDIC, adder and memory banks of the eigensolver that first makes its matrix real."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The datapaths of arithmetic 3: gossip in the Pauli basis, registration, and quaternion products.
+"""The datapaths for maps: gossip in the Pauli basis, registration, and quaternion products.
 
 PauliSweeps:  LinkMemory ─▶ LinkScheduler ─▶ LinkDatapath, or FoldedDatapath on a small FPGA
 LinkDatapath: AxesMemory, RotationMatrix ─▶ PauliStep ─▶ AxesMemory

@@ -1,4 +1,4 @@
-"""Layouts and small circuits that the datapaths of arithmetic 3 share."""
+"""Layouts and small circuits that the datapaths for maps share."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""The gossip step of arithmetic 3, for one axis of two agents."""
+"""The gossip step in the Pauli basis, for one axis of two agents."""
 
 from typing import Any
 

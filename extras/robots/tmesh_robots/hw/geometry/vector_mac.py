@@ -1,4 +1,4 @@
-"""The MAC of arithmetic 3: a real matrix times a vector."""
+"""The MAC of a Pauli step: a real matrix times a vector."""
 
 from collections.abc import Sequence
 from typing import Any

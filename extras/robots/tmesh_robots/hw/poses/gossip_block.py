@@ -1,4 +1,4 @@
-"""The gossip unit of arithmetic 3, as a block for other designs.
+"""The gossip unit for maps, as a block for other designs.
 
 The block is the whole unit, not its step. A step moves 23 numbers and leaves the data hazards to
 its user. With axes and links on the chip, one short command keeps all multipliers busy for a sweep.

@@ -31,6 +31,10 @@ class DeepMemory(wiring.Component):
     write: ``{address, value, valid: 1}``
     address: the read address, which is ignored during a write
     value: the word at `address`, `latency` cycles later
+
+    Resources
+    ---------
+    `width` × `depth` bits of `BlockMemory`, and the address registers of each column.
     """
 
     latency = BlockMemory.latency + 4

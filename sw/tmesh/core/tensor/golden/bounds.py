@@ -36,30 +36,10 @@ NORMALISE = 0.875
 #: errs by 3h/p, and p is never below ½.
 INTERFERE = 3 + NORMALISE
 
-#: The error of a Bloch component after a two-body operation; the density matrix errs by half as
-#: much. The rounded coefficients add ½·(1 + √3)², the rounded M ¼·√3, and the result ½. The
-#: correction of the length adds ½, and its own rounding.
-MEET = 0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5 + 0.5 + 1.5
 
-#: The error of a Bloch component after a swap test: ½ from the quotient, and the rest from the
-#: correction of the length.
-SWAP_TEST = 0.5 + 1.5
-
-#: The error of a Bloch component after a non-unitary operation, times the weight p ≤ 1. Numerator
-#: and weight each err through the coefficients and M. The quotient and the correction of the length
-#: add their errors last.
-WEIGHTED = 2 * (0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5) + SWAP_TEST
-
-
-def agent_round(kappa: int) -> float:
-    """Return the error bound, in LSB, of a Bloch component after averaging and purifying.
-
-    Purifying a state ρ computes ρ^κ/Tr ρ^κ by repeated squaring. The exponent κ = `kappa` must be a
-    power of two.
-    """
-    # Rounding the mean moves the Bloch vector by at most √3/2 LSB. Each squaring doubles the error
-    # and adds √3/2 again. Shortening a result that is longer than 1 adds 1.5 LSB.
-    return 0.5 * 3**0.5 * (2 * checks.power_of_two("kappa", kappa) - 1) + 1.5
+#: The error of a Bloch component from the block `quotient`: ½ from the division, and the rest from
+#: the correction of the length.
+QUOTIENT = 0.5 + 1.5
 
 
 #: The error of the weight p of an evolve: 2·2.78 h from K, 4√2 h from T, and ½ LSB from rounding p.

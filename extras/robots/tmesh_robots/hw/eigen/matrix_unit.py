@@ -1,4 +1,4 @@
-"""The core, which executes matrix commands on a two-qubit datapath and an eigensolver."""
+"""The unit that executes the operations of a MATRIX command in an engine for poses."""
 
 from typing import Any
 
@@ -14,8 +14,8 @@ from tmesh_hw.numbers import matrix
 from tmesh_robots.hw.eigen.eigensystem import Eigensystem
 
 
-def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayout]:
-    """Return the payload layouts of a `Core`'s command and reply."""
+def matrix_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayout]:
+    """Return the payload layouts of a `MatrixUnit`'s command and reply."""
     width = config.f + 2
     reply = {
         "y": matrix(4, width),
@@ -30,12 +30,12 @@ def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayo
     ), data.StructLayout(reply)
 
 
-class Core(wiring.Component):
+class MatrixUnit(wiring.Component):
     """Executes matrix commands, with the same bits as the model `core.tensor.golden.fixed.execute`.
 
-    Eigenvalue commands go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the
-    same time, and replies keep the order of the commands. Opcodes are not validated. The host must
-    not send an unknown one, or one that needs hardware which `config` leaves out.
+    The unit gives `Eigensystem` the layouts of a whole MATRIX packet, of which the operator `u` is
+    ignored, and `weight` and `vanished` stay zero. Replies keep the order of the commands. Opcodes
+    are not validated, since the engine refuses all that are not `Opcode.available`.
 
     Parameters
     ----------
@@ -53,7 +53,7 @@ class Core(wiring.Component):
 
     def __init__(self, *, config: CoreConfig) -> None:
         self.config = config
-        command, reply = core_layouts(config)
+        command, reply = matrix_layouts(config)
         super().__init__({"i": In(stream.Signature(command)), "o": Out(stream.Signature(reply))})
 
     def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
