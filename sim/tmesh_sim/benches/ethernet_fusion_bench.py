@@ -12,12 +12,10 @@ from cocotb.task import bridge
 
 import tmesh
 from tmesh.core.config import CONFIGS
+from tmesh.core.devices import attach_core
 from tmesh.core.devices.link import DatagramConnection
 from tmesh_sim.benches.ethernet_host import EthernetHost
-from tmesh_sim.small_swarms import (
-    choose_evidence,
-    fuse_beside_model,
-)
+from tmesh_sim.small_swarms import choose_evidence, fuse_beside_model
 
 
 @cocotb.test(timeout_time=20, timeout_unit="ms")
@@ -30,10 +28,9 @@ async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> Non
 
     def fuse_on_the_board() -> tmesh.Fused:
         draw = host.rng.randrange
-        with DatagramConnection(
-            "pins", lambda: host, config, 2e-3, 5e-4, lambda: host.now, draw
-        ) as dev:
-            return fuse_beside_model(evidence, dev)
+        link = DatagramConnection("pins", lambda: host, config, 2e-3, 5e-4, lambda: host.now, draw)
+        with attach_core(link) as core:
+            return fuse_beside_model(evidence, core)
 
     fused = await bridge(fuse_on_the_board)()
     dut._log.info(f"{fused.operations}; {len(host.overheard)} answers to other stations")

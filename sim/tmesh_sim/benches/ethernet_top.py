@@ -8,14 +8,14 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
+from tmesh_hw.ethernet import EthernetEngine, UdpCore, udp_core
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.loopback import DatagramLoopback
 
 #: The board's address in the simulation; no datagram leaves the simulator.
 ADDRESS = "192.0.2.50"
 
-CONFIG = CONFIGS["ecpix5-map"]
+CONFIG = CONFIGS["ecpix5-tensor"]
 
 #: Ports that the bench drives or reads.
 PORTS = ["clk", "engine_clock", "rst", "delayed_tx_clk", "linked", "receiving", *udp_core.PINS]
@@ -29,7 +29,7 @@ class EthernetTop(wiring.Component):
     a delayed copy of the transmit clock, and samples the output pins at its edges.
     """
 
-    def __init__(self, user: DatagramEngine | DatagramLoopback) -> None:
+    def __init__(self, user: EthernetEngine | DatagramLoopback) -> None:
         self.user, flows = user, {"i": In, "o": Out}
         pins = {name: flows[way](bits) for name, (bits, way) in udp_core.PINS.items()}
         clocks = {"engine_clock": In(1), "delayed_tx_clk": In(1)}
@@ -46,7 +46,7 @@ class EthernetTop(wiring.Component):
             self.linked.eq(udp.linked),
             self.receiving.eq(udp.receiving),
         ]
-        if isinstance(self.user, DatagramEngine):
+        if isinstance(self.user, EthernetEngine):
             m.d.comb += self.user.reset.eq(ResetSignal())
             m.d.comb += self.user.engine_clock.eq(self.engine_clock)
         return m
@@ -58,7 +58,7 @@ def ethernet_verilog(config: CoreConfig | None = None) -> str:
     It has the engine of `config`, or else a loop.
     """
     user = (
-        DatagramEngine(config=config, two_clocks=True)
+        EthernetEngine(config=config, two_clocks=True)
         if config
         else DatagramLoopback(link=CONFIG.link)
     )
