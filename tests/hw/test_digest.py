@@ -5,12 +5,12 @@ import ast
 from tests.sources import MODULES
 from tmesh_hw.digest import SOURCES
 
-HOST = "tmesh.", "tmesh_robots.", "tmesh_legacy."
+HOST = "tmesh.", "tmesh_robots."
 
 
 def test_the_digest_has_all_that_the_gateware_imports() -> None:
     covered = {source.removesuffix(".py") + "/" for source in SOURCES}
-    gateware = "tmesh_hw", "tmesh_robots.hw", "tmesh_legacy.hw"
+    gateware = "tmesh_hw", "tmesh_robots.hw"
     for path in (path for name, path in MODULES.items() if name.startswith(gateware)):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith(HOST):

@@ -1,6 +1,5 @@
 """The cocotb benches from plain pytest: exported Verilog on Verilator, bit for bit."""
 
-import dataclasses
 import os
 import re
 import subprocess
@@ -10,11 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tmesh.core.tensor.golden import reference
 from tmesh_hw.export import TOP, simulation_verilog, verilog
-from tmesh_legacy.resident import pauli
-from tmesh_legacy.sim import rate
-from tmesh_legacy.sim.engine_packets import engine_config
 from tmesh_sim.benches import runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.vectors import cases
@@ -23,18 +18,17 @@ from tmesh_sim.vectors import cases
 #: cocotb.
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi")
 
-#: The benches that `make slow` adds: the tensor engine and its other units.
-CHECKED = ("tensor_engine", "tensor_step", "tensor_purify", "tensor_weigh")
+#: The benches that `make slow` adds: the tensor engine, its AXI ports and its other units.
+CHECKED = ("tensor_engine", "tensor_ip", "tensor_step", "tensor_purify", "tensor_weigh")
 
 #: The lanes of the blocks that `tmesh verilog` exports without a parameter.
 LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4, "tensor_step": 8}
 
-#: Each block once, but the whole core. `tmesh check sim` runs all benches.
+#: Each block once. `tmesh check sim` runs all benches.
 SOME = [
     (name, f, lanes)
     for name, f, lanes in BENCHES
-    if (f, lanes) == (16 if name.startswith(("tensor_", "matrix_")) else 14, LANES.get(name, 1))
-    and name != "core"
+    if (f, lanes) == (16 if name.startswith("tensor_") else 14, LANES.get(name, 1))
     and (name, f, lanes) not in runner.FORMS
 ]
 
@@ -75,24 +69,17 @@ def test_a_form_for_standard_cells_or_with_lanes_passes_its_bench(bench, tmp_pat
 
 
 def test_a_word_selects_benches() -> None:
-    assert {name for name, *_ in runner.select_benches("jacobi_")} == {
-        "jacobi_2",
-        "jacobi_4",
-        "compact_jacobi_4",
-        "tensor_jacobi_cells",
-    }
+    assert {name for name, *_ in runner.select_benches("jacobi_")} == {"tensor_jacobi_cells"}
     assert {name for name, *_ in runner.select_benches("kronecker")} == {
         "tensor_kronecker",
         "tensor_kronecker_cells",
-        "kronecker",
-        "entrywise_kronecker",
     }
     assert runner.select_benches("row_residual") == [("row_residual", 14, 1)]
     assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
     assert BENCHES[0][0] == "tensor_engine"
 
 
-def test_the_present_benches_have_each_tensor_block_both_solvers_and_the_small_engine() -> None:
+def test_the_benches_of_the_core_have_each_tensor_block_both_solvers_and_the_small_engine() -> None:
     present = runner.select_benches("", present=True)
     assert {*present} <= {*BENCHES}
     blocks = {name for name, *_ in cases() if name.startswith("tensor_")}
@@ -114,9 +101,9 @@ def test_a_report_ends_with_a_summary_and_fails_with_any_bench(monkeypatch, caps
 
 @pytest.mark.parametrize(
     ("variables", "options"),
-    [("", "--present"), ("ALL=1", ""), ("ALL=0", "--present"), ("ONLY=relax", "--only relax")],
+    [("", "--core"), ("ALL=1", ""), ("ALL=0", "--core"), ("ONLY=relax", "--only relax")],
 )
-def test_make_sim_checks_the_present_core_unless_it_is_told_otherwise(variables, options) -> None:
+def test_make_sim_checks_the_tensor_core_unless_it_is_told_otherwise(variables, options) -> None:
     words = ["make", "-s", "sim", "--old-file=setup", "TMESH=echo", *variables.split()]
     environment = {"PATH": os.environ["PATH"]}  # an outer make would pass its variables on
     printed = subprocess.check_output(words, cwd=Path(__file__).parents[2], env=environment)
@@ -170,15 +157,3 @@ def test_an_export_that_breaks_axi_is_found(
     with pytest.raises((AssertionError, SystemExit)):  # the runner leaves where a test fails
         run("queue", 14, 1, tmp_path, transactions=40, seed=3)
     assert said in (tmp_path / "test.log").read_text(encoding="utf-8")
-
-
-@pytest.mark.long
-def test_what_is_timed_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The timed engine gives the model's replies."""
-    monkeypatch.setattr(rate, "BUILDS", (("quickly", True, runner.quick()),))
-    config, rng = dataclasses.replace(engine_config(14, 1), rounds=0), np.random.default_rng(1)
-    r = rng.integers(-9000, 9000, (config.agents, 3))
-    form = config.q.quantise(pauli.rows(reference.partial_swap(0.5)))
-    pairs = np.array([[0, 1], [1, 2], [2, 0], [3, 4]])
-    measured = dict(rate.seconds(config, r, form, pairs, repeats=2))
-    assert list(measured) == ["quickly"]

@@ -19,10 +19,14 @@ from typer.testing import CliRunner
 import tmesh
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.cli import app, main
+from tmesh.core.config import CONFIGS
 from tmesh.core.devices.link import SerialConnection
+from tmesh.core.isa.commands import Command
 from tmesh.core.isa.frames import Kind
 from tmesh.core.isa.packets import VERSION
 from tmesh.core.link import Decoder, Frame, encode
+from tmesh.core.numeric import ComplexArray
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders
@@ -41,64 +45,35 @@ def board() -> Iterator[SimulatedBoard]:
         yield simulated
 
 
-@pytest.fixture(scope="module")
-def tensor_board() -> Iterator[SimulatedBoard]:
-    with SimulatedBoard(TENSOR) as simulated:
-        yield simulated
+def draw_qubits(count: int) -> ComplexArray:
+    return tmesh.density(np.random.default_rng(count).uniform(-0.5, 0.5, (count, 3)))
 
 
-@pytest.fixture
-def device(board: SimulatedBoard) -> Iterator[SerialConnection]:
-    with tmesh.open_device(f"serial:{board.path}", "board", timeout=PATIENCE) as opened:
-        assert isinstance(opened, SerialConnection)
-        yield opened
-
-
-def directions(
-    rng: np.random.Generator, count: int
-) -> np.ndarray[tuple[int, int], np.dtype[np.float64]]:
-    r = rng.normal(size=(count, 3))
-    return np.asarray(r / np.linalg.norm(r, axis=1, keepdims=True))
-
-
-@pytest.mark.long
-def test_resident_states_are_those_of_the_model(
-    device: SerialConnection, board: SimulatedBoard
-) -> None:
-    rng = np.random.default_rng(1)
-    r = directions(rng, 60)
-    pairs = rng.permuted(np.tile(np.arange(60), (200, 1)), axis=1)[:, :2]
-    members = np.concatenate([pairs[:30], pairs[30:60]], axis=1)
-    swap = np.eye(4)[[0, 2, 1, 3]]
-    half = (np.eye(4) - 1j * swap) / np.sqrt(2)
-    with tmesh.open_device("model", "board") as model:
+def test_sweeps_and_steps_have_the_bits_of_the_model(board: SimulatedBoard) -> None:
+    states, half = draw_qubits(20), partial_swap(np.pi / 4)
+    pairs = np.random.default_rng(1).permuted(np.tile(np.arange(20), (50, 1)), axis=1)[:, :2]
+    with tmesh.open_core(board.device, timeout=PATIENCE) as core, tmesh.open_core() as model:
         for call in (
-            lambda d: d.load(r),
-            lambda d: d.gossip(pairs, half, write="both"),
-            lambda d: d.gossip(pairs[:20], np.diag([1, 0.5, 0.5, 1])),
-            lambda d: d.swap_test(pairs[:20]),
-            lambda d: d.update(members[:, 0], members[:, 1:], 4),
-            lambda d: d.joint(pairs[:3], half),
-            lambda d: list(vars(d.observe(np.arange(60))).values()),
-            lambda d: d.read(),
+            lambda each: each.evolve_pairs(half, states, pairs),
+            lambda each: each.evolve(np.diag([1, 0.5, 0.5, 1]), states[:5], states[5:10]),
+            lambda each: each.interfere(states[:5], states[5:10]),
+            lambda each: each.eigh(states[:3]),
         ):
-            found, wanted = call(device), call(model)
-            if wanted is not None:
-                for x, y in zip(found, wanted, strict=True):
-                    np.testing.assert_array_equal(x, y)
-    assert device.info.device == f"serial:{board.path}"
-    assert device.info.digest == board.digest
-    assert device.cycles > 0
+            np.testing.assert_equal(call(core), call(model))
+        assert isinstance(core.connection, SerialConnection)
+    assert (core.info.device, core.info.digest) == (f"serial:{board.path}", board.digest)
+    assert core.config == CONFIGS[TENSOR]
+    assert core.cycles > 0
 
 
 @pytest.mark.long
-def test_a_swarm_certifies_the_value_of_the_model(tensor_board: SimulatedBoard) -> None:
+def test_a_swarm_certifies_the_value_of_the_model(board: SimulatedBoard) -> None:
     scenario = tmesh.Scenario(
         agents=6, topology={"kind": "complete"}, question={"kind": "direction"}
     )
-    with tmesh.open_device(f"serial:{tensor_board.path}", timeout=PATIENCE) as device:
+    with tmesh.open_core(f"serial:{board.path}", timeout=PATIENCE) as device:
         on_board = tmesh.run(scenario, device)
-        assert not device.fallbacks
+        assert device.cycles > 0
     on_model = tmesh.run(scenario.varied(device="model"))
     assert on_board.decided == on_model.decided == 1
     assert on_board.answers[0].certificate.verdict == on_model.answers[0].certificate.verdict
@@ -116,12 +91,12 @@ def test_a_bad_line_changes_no_result() -> None:
 
 def test_any_serial_program_can_talk_to_it(board: SimulatedBoard) -> None:
     """Noise, a RESET, and half a packet; then it is gone. The next one finds a whole board."""
-    nothing = np.empty((0, 2), np.uint32), np.empty(0, np.bool_)
-    reset = Frame(Kind.RESET, 77, 0, 0, 1000, *nothing, link=64)
-    identify = np.array([[1 | VERSION << 8 | 5 << 16, 0]], np.uint32)
+    nothing = np.empty((0, 1), np.uint32), np.empty(0, np.bool_)
+    reset = Frame(Kind.RESET, 77, 0, 0, 1000, *nothing, link=32)
+    identify = np.array([[Command.IDENTIFY | VERSION << 8 | 5 << 16], [0]], np.uint32)
     with serial.Serial(board.path, timeout=PATIENCE) as port:
         port.write(b"AT\r\n\0" + encode(reset))
-        decoder = Decoder(64)
+        decoder = Decoder(32)
         kinds: list[Kind] = []
         while Kind.RESET not in kinds:  # earlier frames answer the noise
             (said,) = decoder.feed(port.read_until(b"\0"))
@@ -129,68 +104,64 @@ def test_any_serial_program_can_talk_to_it(board: SimulatedBoard) -> None:
             kinds.append(said.kind)
         assert Kind.AGAIN in kinds
         assert (said.session, said.acknowledged) == (77, 0)
-        port.write(encode(Frame(Kind.DATA, 77, 0, 0, 1000, identify, np.array([True]), link=64)))
-        words = np.empty((0, 2), np.uint32)
-        while len(words) < 3:
+        port.write(encode(Frame(Kind.DATA, 77, 0, 0, 1000, identify, np.arange(2) == 1, link=32)))
+        words = np.empty((0, 1), np.uint32)
+        while len(words) < 6:
             (frame,) = decoder.feed(port.read_until(b"\0"))
             assert frame is not None
             words = np.concatenate([words, frame.words])
-        assert words[0].tolist() == [5 << 16, 0]  # OK, the tag
-        assert words[1:].reshape(-1).tolist() == [VERSION, board.config.f, 1, 64]
-        half = np.array([[0x30 | VERSION << 8, 0], [9, 9]], np.uint32)  # a MATRIX that never ends
-        port.write(encode(Frame(Kind.DATA, 77, 1, 3, 1000, half, np.zeros(2, np.bool_), link=64)))
-    with tmesh.open_device(f"serial:{board.path}", "board") as device:
+        assert words[:2, 0].tolist() == [5 << 16, 0]  # OK, the tag
+        assert words[2:, 0].tolist() == [VERSION, 16 | 3 << 16, 0, 32]
+        half = np.array([[Command.KRON | VERSION << 8], [0], [9]], np.uint32)  # it never ends
+        port.write(encode(Frame(Kind.DATA, 77, 2, 6, 1000, half, np.zeros(3, np.bool_), link=32)))
+    with tmesh.open_core(board.device, timeout=PATIENCE) as device:
         np.testing.assert_allclose(device.purify(np.eye(2) / 2, 2), np.eye(2) / 2)
 
 
 @pytest.mark.long
 def test_a_trace_may_be_named_by_a_string(tmp_path: Path) -> None:
     trace = tmp_path / "waves" / "board.vcd"
-    with contextlib.closing(SimulatedBoard("icebreaker", trace=str(trace))) as simulated:
+    with contextlib.closing(SimulatedBoard("ulx3s-25f-trail", trace=str(trace))) as simulated:
         simulated.core.clock(b"")
     assert "$enddefinitions" in trace.read_text()
 
 
 def test_unplugged_in_the_middle(tmp_path: Path) -> None:
     """An error on one line; then another board, and all is as new."""
-    port, r = tmp_path / "port", directions(np.random.default_rng(2), 100)
+    port, states = tmp_path / "port", draw_qubits(100)
     first = SimulatedBoard()
     port.symlink_to(first.path)
     with contextlib.ExitStack() as plugged:
         plugged.enter_context(first)
-        device = tmesh.open_device(f"serial:{port}", "board")
-        device.load(r)
+        device = tmesh.open_core(f"serial:{port}")
         unplug = threading.Timer(0.2, plugged.close)
         unplug.start()
-        members = np.tile(np.arange(100), 200)
+        pairs = np.arange(200_000).reshape(-1, 2) % 100
         with pytest.raises(tmesh.LinkError, match=r"^serial:.*port: .+$") as caught:
-            device.update(members, np.roll(members, 1)[:, None])
+            device.evolve_pairs(partial_swap(0.3), states, pairs)
         assert "\n" not in str(caught.value)
         unplug.join()
     with pytest.raises(tmesh.LinkError, match="not connected"):
-        device.read()
-    assert isinstance(device, SerialConnection)
+        device.purity(states)
     with pytest.raises(tmesh.LinkError, match="port"):
-        device.reconnect()
+        device.connection.reconnect()
     port.unlink()
     with SimulatedBoard() as second:
         port.symlink_to(second.path)
-        device.reconnect()
-        assert device.read().shape == (0, 3)
-        device.load(r)
-        np.testing.assert_allclose(device.read(), r, atol=2**-16)
+        device.connection.reconnect()
+        operands = partial_swap(0.3), states, pairs[:50]
+        expected = tmesh.open_core().evolve_pairs(*operands)
+        np.testing.assert_array_equal(device.evolve_pairs(*operands), expected)
         device.close()
 
 
 def test_another_board_is_said(board: SimulatedBoard) -> None:
     for config, reason in (
-        ("default", "the engine has states = 128, not 4096"),
-        ("three-lanes", "words of the board have 64 bits, not 128; config must be that of"),
+        ("ulx3s-25f-trail", "the engine has (a|no) .*; config must be that of the board"),
+        ("ecpix5-tensor", "words of the board have 32 bits, not 64; config must be that of"),
     ):
         with pytest.raises((EngineError, tmesh.LinkError), match=reason):
-            tmesh.open_device(f"serial:{board.path}", config)
-    with pytest.raises(tmesh.NotSupported, match="a board has an engine"):
-        tmesh.open_device(f"serial:{board.path}", "narrow")
+            tmesh.open_core(f"serial:{board.path}", config)
 
 
 def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -229,7 +200,7 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
 
 @pytest.mark.long
 def test_an_agent_on_a_board_decides_with_agents_on_the_model(
-    tensor_board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The board fuses a direction in each slot, and leaves nothing to its host."""
     monkeypatch.setattr("tmesh.node.accelerator.TIMEOUT", PATIENCE)
@@ -237,7 +208,7 @@ def test_an_agent_on_a_board_decides_with_agents_on_the_model(
     members = Swarm.load(swarm[0] / SWARM)
     settings = swarm[2] / SETTINGS
     text = settings.read_text(encoding="utf-8")
-    line = f'device = "serial:{tensor_board.path}"\nconfig = "{TENSOR}"'
+    line = f'device = "serial:{board.path}"\nconfig = "{TENSOR}"'
     settings.write_text(text.replace('device = "model"', line), encoding="utf-8")
 
     async def work() -> None:

@@ -1,30 +1,32 @@
 """`tmesh board --ethernet` and the device `udp:`, over a socket on 127.0.0.1."""
 
+import dataclasses
+
 import numpy as np
 import pytest
 
 import tmesh
 from tests.waiting import PATIENCE
-from tmesh.core.config import CoreConfig
 from tmesh.core.devices.link import UdpConnection
 from tmesh.core.link import UdpTransport
 from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
+from tmesh_sim.tensor_packets import choose_config
 
 pytestmark = pytest.mark.slow
 
-#: The smallest engine with words of 64 bits.
-SMALL = CoreConfig(lanes=0, gossip_lanes=1, agents=64, operators=1, rounds=0, cordics=0)
+#: The smallest engine with words of 64 bits. At this clock rate, it shares the clock of its link.
+SMALL = dataclasses.replace(choose_config(1), link=64, clock_hz=60e6)
 
 
 def gossip(device):
-    """Each step changes states, so a lost or repeated command shows."""
+    """Each step changes stored states, so a lost or repeated command shows."""
     rng = np.random.default_rng(1)
-    device.load(rng.uniform(-0.5, 0.5, (64, 3)))
+    states = tmesh.density(rng.uniform(-0.5, 0.5, (64, 3)))
     for _ in range(3):
         pairs = rng.permuted(np.tile(np.arange(64), (500, 1)), axis=1)[:, :2]
-        device.gossip(pairs, partial_swap(0.05), "both")
-    return device.read()
+        states = device.evolve_pairs(partial_swap(0.05), states, pairs)
+    return states
 
 
 @pytest.mark.parametrize("faulty", [False, True])
@@ -42,14 +44,14 @@ def test_the_board_gives_the_bits_of_the_model(faulty, monkeypatch):
     if faulty:
         monkeypatch.setattr(UdpTransport, "write", write_badly)
         monkeypatch.setattr(UdpTransport, "offload", lambda transport, burst: False)
-    with tmesh.open_device("model", SMALL) as model:
+    with tmesh.open_core("model", SMALL) as model:
         expected = gossip(model)
     with (
         SimulatedEthernetBoard(SMALL) as board,
-        tmesh.open_device(board.device, SMALL, timeout=PATIENCE) as device,
+        tmesh.open_core(board.device, SMALL, timeout=PATIENCE) as device,
     ):
-        assert isinstance(device, UdpConnection)
+        assert isinstance(device.connection, UdpConnection)
         assert device.info.digest == board.digest
         for _ in range(2):
             np.testing.assert_array_equal(gossip(device), expected)
-            device.reconnect()
+            device.connection.reconnect()

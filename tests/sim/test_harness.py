@@ -71,9 +71,9 @@ def test_broken_verilog_is_reported() -> None:
 @pytest.mark.long
 def test_no_body_of_the_engine_can_be_told_from_another() -> None:
     """Verilator has gated parts, memories and single registers where ECP5 has macros and copies:
-    the same replies in as many cycles, between operators, meetings and rounds of all kinds."""
-    dut = block("engine", 14, 1)
-    inputs, expected = vectors("engine", dut, 60, seed=5)
+    the same replies in as many cycles, for all commands."""
+    dut = block("tensor_engine", 16, 1)
+    inputs, expected = vectors("tensor_engine", dut, 60, seed=5)
     texts, cycles = [], []
     for platform in (Simulation(), None, Ecp5()):
         texts.append(text := simulation_verilog(dut, platform))

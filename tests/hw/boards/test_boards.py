@@ -1,7 +1,6 @@
 """Boards: clocks, reports, and records of figures."""
 
 import dataclasses
-import functools
 import json
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -26,8 +25,10 @@ from tmesh_lab.fpga import figures
 #: The package of place and route has the boards' platforms; `.ci/run` has them, so skips nothing.
 needs_platforms = pytest.mark.skipif(find_spec("amaranth_boards") is None, reason="make fpga")
 
-#: A plan takes seconds, so the tests share them.
-plan_once = functools.cache(build.plan)
+ULX3S, ECPIX5 = BOARDS["ulx3s-25f-tensor"], BOARDS["ecpix5-tensor"]
+
+#: The design with the quickest plan, and without a floorplan.
+SMALLEST = BOARDS["ulx3s-25f-trail"]
 
 
 class Oscillator:
@@ -44,7 +45,7 @@ class Oscillator:
     io = None
 
 
-@pytest.mark.parametrize(("device", "source"), [("iCE40UP5K", 12e6), ("LFE5U-85F", 25e6)])
+@pytest.mark.parametrize(("device", "source"), [("LFE5U-25F", 25e6), ("LFE5UM5G-85F", 100e6)])
 def test_a_clock_that_cannot_be_made_is_refused(device: str, source: float) -> None:
     with pytest.raises(ValueError, match=re.escape(f"cannot make 1.23e+07 Hz from {source:g} Hz")):
         add_clock(Module(), Oscillator(device, source), 12.3e6)
@@ -65,33 +66,25 @@ class Clocked(Elaboratable):
 @needs_platforms
 @pytest.mark.parametrize("name", BOARDS)
 def test_the_loop_makes_the_clock(name: str) -> None:
-    """By the vendors' formulas: iCE40 sysCLOCK PLL (FPGA-TN-02052), ECP5 sysCLOCK (FPGA-TN-02200);
-    the phase comparison and the oscillator are in their ranges."""
+    """The phase detector and the oscillator keep the ranges of Lattice's FPGA-TN-02200."""
     board = BOARDS[name]
     plan = board.platform().prepare(Clocked(board.config.clock_hz), "top", emit_src=False)
     found = re.findall(
         r"parameter (?:signed )?\\(\w+) (?:\d+'([01]+)|(-?\d+))$", str_of(plan), re.M
     )
     loop = {key: int(bits, 2) if bits else int(number) for key, bits, number in found}
-    if "DIVF" in loop:
-        compared = 12e6 / (loop["DIVR"] + 1)
-        oscillator = compared * (loop["DIVF"] + 1)
-        made = oscillator / 2 ** loop["DIVQ"]
-        assert 10e6 <= compared <= 133e6
-        assert 533e6 <= oscillator <= 1066e6
-    else:
-        compared = board.platform().default_clk_frequency / loop["CLKI_DIV"]
-        oscillator = compared * loop["CLKFB_DIV"] * loop["CLKOP_DIV"]
-        made = oscillator / loop.get("CLKOS_DIV", loop["CLKOP_DIV"])
-        assert 10e6 <= compared <= 400e6
-        assert 400e6 <= oscillator <= 800e6
+    compared = board.platform().default_clk_frequency / loop["CLKI_DIV"]
+    oscillator = compared * loop["CLKFB_DIV"] * loop["CLKOP_DIV"]
+    made = oscillator / loop.get("CLKOS_DIV", loop["CLKOP_DIV"])
+    assert 10e6 <= compared <= 400e6
+    assert 400e6 <= oscillator <= 800e6
     assert made == board.config.clock_hz
 
 
 @needs_platforms
 @pytest.mark.parametrize("megahertz", [50, 60, 62.5, 75, 80, 87.5, 90, 100])
 def test_the_phase_detector_of_an_ecp5_gets_ten_megahertz(megahertz: float) -> None:
-    plan = BOARDS["ulx3s-25f"].platform().prepare(Clocked(megahertz * 1e6), "top", emit_src=False)
+    plan = ULX3S.platform().prepare(Clocked(megahertz * 1e6), "top", emit_src=False)
     text = str_of(plan)
     divider = {key: int(n) for key, n in re.findall(r"\\(CLK\w+)_DIV (\d+)$", text, re.M)}
     (output,) = re.findall(r"connect \\(CLKO[PS]) \\cl(?:oc)?k\b", text)
@@ -115,13 +108,11 @@ def test_the_serial_line_is_fast_enough_to_be_understood(name: str) -> None:
     assert abs(board.config.clock_hz / board.divisor / board.baud - 1) < 0.02
 
 
-@pytest.mark.long_cases(name=["ulx3s-25f"])
 @needs_platforms
-@pytest.mark.parametrize("name", ["icebreaker", "ulx3s-25f"])
-def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:
-    board = BOARDS[name]
-    plan, _ = plan_once(board)
-    constraints = plan.files.get("top.pcf") or plan.files["top.lpf"]
+def test_a_plan_has_its_pins_and_its_clock(no_engines: None) -> None:
+    board = ULX3S
+    plan, _ = build.plan(board)
+    constraints = plan.files["top.lpf"]
     megahertz = board.config.clock_hz / 1e6
     assert f"{megahertz:.1f}" in constraints or f"{board.config.clock_hz}" in constraints
     assert constraints.count("uart") >= 2
@@ -131,20 +122,20 @@ def test_a_plan_has_its_pins_and_its_clock(name: str) -> None:
 @pytest.fixture
 def no_engines(monkeypatch: pytest.MonkeyPatch) -> None:
     """Wires stand in for the engines, and a line for LiteEth: they take long to generate."""
-    for engine in ("DatagramEngine", "SerialEngine"):
+    for engine in ("EthernetEngine", "SerialEngine"):
         monkeypatch.setattr(f"tmesh_hw.boards.board.{engine}", lambda **_: Unplugged())
     monkeypatch.setattr(udp_core, "generate_verilog", lambda: "// LiteEth")
 
 
 @needs_platforms
 def test_the_ethernet_board_has_its_pins_clock_and_address(no_engines: None) -> None:
-    plan, digest = build.plan(dataclasses.replace(BOARDS["ecpix5"], address="192.0.2.9"))
+    plan, digest = build.plan(dataclasses.replace(ECPIX5, address="192.0.2.9"))
     constraints = plan.files["top.lpf"]
     assert len(re.findall(r'LOCATE COMP "eth_rgmii_0__[rt]x_', constraints)) == 12
     assert re.search(r'FREQUENCY PORT "eth_rgmii_0__rx_clk__io" 125000000', constraints)
     assert "read_verilog liteeth_udp.v" in " ".join(plan.files["top.ys"].split())
     assert f"\\own_ip 32'{0xC000_0209:032b}" in str_of(plan)
-    assert digest != build.plan(BOARDS["ecpix5"])[1]
+    assert digest != build.plan(ECPIX5)[1]
 
 
 @needs_platforms
@@ -184,16 +175,16 @@ def port_at(plan: Any, site: str) -> str:
 @needs_platforms
 def test_the_phy_starts_with_its_mode_straps_high_after_20_ms(no_engines: None) -> None:
     """The straps' pins are those of litex-boards, and the time is that of the maker's example."""
-    plan, _ = build.plan(BOARDS["ecpix5"])
+    plan, _ = build.plan(ECPIX5)
     pulled = re.findall(r'IOBUF PORT "([^"]+)"[^;]*PULLMODE=UP', plan.files["top.lpf"])
     assert {port_at(plan, site) for site in ("B11", "A10", "B10", "A9")} <= set(pulled)
     (cycles,) = re.findall(r"\\init \d+'([01]+)\n\s*wire [^\n]*\\left$", str_of(plan), re.M)
-    assert (int(cycles, 2) + 1) / BOARDS["ecpix5"].config.clock_hz == pytest.approx(0.02)
+    assert (int(cycles, 2) + 1) / (ECPIX5.config.clock_hz / 3) == pytest.approx(0.02)
 
 
 @needs_platforms
 def test_the_ulx3s_holds_its_wifi_gpio0_high(no_engines: None) -> None:
-    plan, _ = build.plan(BOARDS["ulx3s-25f"])
+    plan, _ = build.plan(ULX3S)
     assert port_at(plan, "L2") == "esp32_0__gpio0__io"
     assert plan.files["top.lpf"].count('LOCATE COMP "esp32') == 1
     (buffer,) = re.findall(r"^module \\top\.gpio0$.*?^end", str_of(plan), re.M | re.S)
@@ -201,17 +192,15 @@ def test_the_ulx3s_holds_its_wifi_gpio0_high(no_engines: None) -> None:
 
 
 @needs_platforms
-@pytest.mark.parametrize(("name", "pins"), [("icebreaker", 2), ("ulx3s-25f", 3), ("ecpix5", 12)])
+@pytest.mark.parametrize(("name", "pins"), [(ULX3S.name, 3), (ECPIX5.name, 12)])
 def test_a_board_drives_its_leds(no_engines: None, name: str, pins: int) -> None:
     plan, _ = build.plan(BOARDS[name])
-    constraints = plan.files.get("top.pcf") or plan.files["top.lpf"]
-    assert len(re.findall(r'(?:set_io |LOCATE COMP ")(?:rgb_)?led_', constraints)) == pins
+    constraints = plan.files["top.lpf"]
+    assert len(re.findall(r'LOCATE COMP "(?:rgb_)?led_', constraints)) == pins
 
 
 def test_the_summary_names_the_flash_command_of_each_revision() -> None:
-    made = build.Bitstream(
-        BOARDS["ecpix5"], Path(), Path("top.bit"), 0, build.RoutingReport({}, 1, 1)
-    )
+    made = build.Bitstream(ECPIX5, Path(), Path("top.bit"), 0, build.RoutingReport({}, 1, 1))
     assert "flash   openFPGALoader -b ecpix5 -f top.bit\n" in build.summary(made)
     assert "on r03  openFPGALoader -b ecpix5_r03 -f top.bit\n" in build.summary(made)
 
@@ -231,14 +220,13 @@ class Unplugged(wiring.Component):
 @needs_platforms
 def test_a_digest_is_that_of_the_circuit() -> None:
     """Another placement has the same digest; another circuit does not."""
-    board = BOARDS["icebreaker"]
-    plan, digest = plan_once(board)
+    board = SMALLEST
+    plan, digest = build.plan(board)
     assert f"{digest:0128b}" in str_of(plan)
-    assert plan.digest() == build.plan(board)[0].digest()
-    other_plan, other_digest = plan_once(dataclasses.replace(board, seed=7))
+    other_plan, other_digest = build.plan(dataclasses.replace(board, seed=7))
     assert "--seed 7" in other_plan.files["build_top.sh"]
     assert other_digest == digest
-    assert build.plan(dataclasses.replace(board, depth=board.depth // 2))[1] != digest
+    assert build.plan(dataclasses.replace(board, baud=board.baud // 2))[1] != digest
 
 
 def test_a_seed_is_routed_once(tmp_path: Path) -> None:
@@ -246,7 +234,7 @@ def test_a_seed_is_routed_once(tmp_path: Path) -> None:
     clock = {"clk": {"achieved": 30.0, "constraint": 12.0}}
     text = json.dumps({"fmax": clock, "utilization": {"TRELLIS_FF": {"used": 5}}})
     (tmp_path / "report-3.json").write_text(text, encoding="utf-8")
-    board = BOARDS["ulx3s-25f"]
+    board = ULX3S
     made = build.Bitstream(
         board, tmp_path, tmp_path / "top.bit", 0, build.RoutingReport({}, 1.0, 1.0)
     )
@@ -261,9 +249,9 @@ def test_a_report_names_the_clock_that_is_furthest_off(tmp_path: Path) -> None:
     used = {"TRELLIS_COMB": {"used": 7}, "TRELLIS_FF": {"used": 5}, "DP16KD": {"used": 2}}
     path = tmp_path / "report.json"
     path.write_text(json.dumps({"fmax": fmax, "utilization": used}), encoding="utf-8")
-    report = build.read_report(path, BOARDS["ulx3s-25f"].vendor)
+    report = build.read_report(path, ULX3S.vendor)
     assert (report.reached, report.wanted) == (90.0, 100.0)
-    assert report.cells == {"lut": 7, "ff": 5, "dsp": 0, "bram": 2, "spram": 0}
+    assert report.cells == {"lut": 7, "ff": 5, "dsp": 0, "bram": 2}
 
 
 @pytest.mark.parametrize(("pins", "named"), [(169.8, (85.7, 60)), (120.0, (120.0, 125))])
@@ -271,7 +259,7 @@ def test_a_report_names_the_ethernet_clock_only_if_it_is_missed(tmp_path, pins, 
     fmax = {"rx": {"achieved": pins, "constraint": 125}, "c": {"achieved": 85.7, "constraint": 60}}
     path = tmp_path / "report.json"
     path.write_text(json.dumps({"fmax": fmax, "utilization": {}}), encoding="utf-8")
-    report = build.read_report(path, BOARDS["ecpix5"].vendor)
+    report = build.read_report(path, ECPIX5.vendor)
     assert (report.reached, report.wanted) == named
 
 
@@ -280,7 +268,7 @@ def test_a_word_must_cross_between_two_clocks_within_two_fast_cycles(tmp_path: P
         path = {"from": source, "to": "fast", "path": [{"delay": delay} for delay in delays]}
         fmax = {"fast": {"achieved": 190, "constraint": 180}}
         file.write_text(json.dumps({"fmax": fmax, "utilization": {}, "critical_paths": [path]}))
-        build.check_untimed(board, build.read_report(file, board.vendor))
+        build.check_crossing(board, build.read_report(file, board.vendor))
 
     board, file = BOARDS["ecpix5-trail"], tmp_path / "report.json"
     check("slow", 5, 6)
@@ -290,11 +278,11 @@ def test_a_word_must_cross_between_two_clocks_within_two_fast_cycles(tmp_path: P
 
 
 def test_a_tool_that_fails_ends_the_build(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("NEXTPNR_ICE40", "false")
-    with pytest.raises(ToolError, match="nextpnr-ice40 failed"):
-        build.run_tool(["nextpnr-ice40", "--seed", "1"], tmp_path)
-    monkeypatch.setenv("NEXTPNR_ICE40", "true")
-    build.run_tool(["nextpnr-ice40", "--seed", "1"], tmp_path)
+    monkeypatch.setenv("NEXTPNR_ECP5", "false")
+    with pytest.raises(ToolError, match="nextpnr-ecp5 failed"):
+        build.run_tool(["nextpnr-ecp5", "--seed", "1"], tmp_path)
+    monkeypatch.setenv("NEXTPNR_ECP5", "true")
+    build.run_tool(["nextpnr-ecp5", "--seed", "1"], tmp_path)
 
 
 #: Stands for all tools: notes that it ran, gives its version, makes what a board's tools make; as
@@ -305,25 +293,26 @@ echo run >> {0}/log
 case "$*" in *--seed*) [ -e {0}/missed ] && exit 1;; esac
 echo '{{"fmax": {{"c": {{"achieved": 30, "constraint": 21}}}}, "utilization": {{}}}}' > report.json
 echo '{{"modules": {{"top": {{"cells": {{}}}}}}}}' > top.json
-touch top.bin
+touch top.bit
 """
 
 
 @pytest.mark.slow
 @needs_platforms
-def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_build_is_kept_by_plan_and_tools(
+    no_engines: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Not one that failed, as it does when timing is missed; the floorplan's pins count, too."""
     stub, log, missed = (tmp_path / name for name in ("stub", "log", "missed"))
     stub.write_text(STUB.format(tmp_path), encoding="utf-8")
     stub.chmod(0o755)
     (tmp_path / "version").write_text("1", encoding="utf-8")
-    for variable in ("YOSYS", "NEXTPNR_ICE40", "ICEPACK"):
+    for variable in ("YOSYS", "NEXTPNR_ECP5", "ECPPACK"):
         monkeypatch.setenv(variable, str(stub))
-    monkeypatch.setattr(build, "plan", plan_once)
 
     def made(seed: int = 1, **other: Any) -> tuple[Path, int]:
         before = log.read_text("utf-8").count("run") if log.exists() else 0
-        board = dataclasses.replace(BOARDS["icebreaker"], seed=seed, **other)
+        board = dataclasses.replace(SMALLEST, seed=seed, **other)
         file = build.build(board, tmp_path / "boards").file
         return file, log.read_text("utf-8").count("run") - before
 
@@ -335,7 +324,7 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
     assert again == tools
     (tmp_path / "version").write_text("2", encoding="utf-8")
     missed.touch()
-    with pytest.raises(ToolError, match="nextpnr-ice40 failed"):
+    with pytest.raises(ToolError, match="nextpnr-ecp5 failed"):
         made()
     missed.unlink()
     newer, again = made()
@@ -368,18 +357,16 @@ def test_builds_side_by_side_fill_the_cache_of_a_tool_once(
 def test_a_tool_that_does_not_end_is_given_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("NEXTPNR_ICE40", "sleep")
+    monkeypatch.setenv("NEXTPNR_ECP5", "sleep")
     monkeypatch.setattr(build, "PATIENCE", 1)
-    with pytest.raises(ToolError, match="nextpnr-ice40 did not end in 1 s"):
-        build.run_tool(["nextpnr-ice40", "60"], tmp_path)
+    with pytest.raises(ToolError, match="nextpnr-ecp5 did not end in 1 s"):
+        build.run_tool(["nextpnr-ecp5", "60"], tmp_path)
 
 
 def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     """Others are taken for them; a design that cannot be routed at all is an error."""
-    counts = dict.fromkeys(("lut", "ff", "dsp", "bram", "spram"), 1)
-    made = build.Bitstream(
-        BOARDS["icebreaker"], Path(), Path(), 0, build.RoutingReport(counts, 30, 21)
-    )
+    counts = dict.fromkeys(("lut", "ff", "dsp", "bram"), 1)
+    made = build.Bitstream(SMALLEST, Path(), Path(), 0, build.RoutingReport(counts, 30, 21))
     rates = {2: 28.0, 4: 26.0}
 
     def route(made: build.Bitstream, seed: int) -> build.RoutingReport:
@@ -388,7 +375,6 @@ def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch
         return build.RoutingReport(counts, rates[seed], 21)
 
     monkeypatch.setattr(figures, "route", route)
-    monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
     record = figures.measure(made, 3, "abc")
     assert (record["seeds"], record["unrouted"]) == (3, 1)
     assert (record["mhz_min"], record["mhz_median"]) == (26, 28)
@@ -398,12 +384,11 @@ def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch
 
 def test_figures_include_seeds_that_miss_the_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     counts, rates = dict.fromkeys(build.CELLS, 1), {1: 20.0, 3: 26.0}
-    board = dataclasses.replace(BOARDS["icebreaker"], seed=2)
+    board = dataclasses.replace(SMALLEST, seed=2)
     made = build.Bitstream(board, Path(), Path(), 0, build.RoutingReport(counts, 30, 21))
     monkeypatch.setattr(
         figures, "route", lambda _, seed: build.RoutingReport(counts, rates[seed], 21)
     )
-    monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
     record = figures.measure(made, 3, "abc")
     assert (record["mhz_min"], record["mhz_median"]) == (20, 26)
 
@@ -414,15 +399,13 @@ def test_the_help_of_the_command_names_every_board() -> None:
 
 
 def test_changes_are_told() -> None:
-    old = {"board": "icebreaker", "commit": "a", "lut": 10, "ff": 5, "dsp": 1, "bram": 2}
-    old |= {"mhz": 21.0, "mhz_min": 24.0, "mhz_median": 25.0, "events": 100}
-    new = old | {"commit": "b", "lut": 12, "eigen": 7}
+    old = {"board": "ulx3s-25f-trail", "commit": "a", "lut": 10, "ff": 5, "dsp": 1, "bram": 2}
+    old |= {"mhz": 21.0, "mhz_min": 24.0, "mhz_median": 25.0}
+    new = old | {"commit": "b", "lut": 12}
     assert figures.changes([old]) == ""
-    assert figures.changes([old, old | {"commit": "b"}]) == "icebreaker, a → b: nothing"
-    assert figures.changes([old, new]) == "icebreaker, a → b: lut 10 → 12; eigen – → 7"
-    assert "| `icebreaker` | 12 | 5 | 1 | 2 | 21 | 24.0 |" in figures.table([old, new], older=True)
-    assert "icebreaker" not in figures.table([old, new])
-    assert "| `icebreaker` | iCE40UP5K | – | 100 | 7 |" in figures.tabulate_rates([old, new])
+    assert figures.changes([old, old | {"commit": "b"}]) == "ulx3s-25f-trail, a → b: nothing"
+    assert figures.changes([old, new]) == "ulx3s-25f-trail, a → b: lut 10 → 12"
+    assert "| `ulx3s-25f-trail` | 12 | 5 | 1 | 2 | 21 | 24.0 |" in figures.table([old, new])
 
 
 def test_the_table_of_the_documentation_is_that_of_the_figures() -> None:
@@ -430,18 +413,3 @@ def test_the_table_of_the_documentation_is_that_of_the_figures() -> None:
     records = json.loads((docs / "boards.json").read_text(encoding="utf-8"))
     page = (docs / "measurements/core-size.md").read_text(encoding="utf-8")
     assert figures.table(records) in page
-
-
-def test_a_clock_has_room_for_what_nextpnr_does_not_time() -> None:
-    """Through the iCE40 multiplier: of 47.6 ns, 6.0 have to be left. All records leave that."""
-    board = BOARDS["icebreaker"]
-    build.check_untimed(board, build.RoutingReport({}, 24.1, 21.0))
-    for reached in (23.9, 21.0, float("nan")):
-        with pytest.raises(ToolError, match=r"the multiplier needs 6\.0 ns"):
-            build.check_untimed(board, build.RoutingReport({}, reached, 21.0))
-    build.check_untimed(BOARDS["ulx3s-25f"], build.RoutingReport({}, 50.1, 50.0))
-    kept = json.loads((Path(__file__).parents[3] / "docs" / "boards.json").read_text("utf-8"))
-    records = [record for record in kept if record["board"] == "icebreaker"]
-    assert records
-    for record in records:
-        build.check_untimed(board, build.RoutingReport({}, record["mhz_min"], record["mhz"]))

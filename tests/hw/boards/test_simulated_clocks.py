@@ -8,6 +8,7 @@ import pytest
 
 import tmesh
 from tmesh.core.config import CONFIGS
+from tmesh.core.devices import attach_core
 from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh_hw.boards.simulated_clocks import build_clocked_core, find_clock_ratio
 from tmesh_hw.digest import build_digest
@@ -15,6 +16,7 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_robots.sim.engine_cycles import CountingDevice
 from tmesh_robots.sim.relax_operands import draw_operands
 from tmesh_robots.simulation.flights import draw_flight
+from tmesh_robots.units import find_units
 
 #: The designs with two clocks, as docs/hardware/configurations.md and soc.md state them.
 RATIOS = {"ecpix5-tensor": 3, "ecpix5-trail": 3, "ecpix5-map": 2}
@@ -50,37 +52,38 @@ def test_a_small_swarms_tick_takes_the_time_of_the_board() -> None:
         fused = tmesh.fuse(trails, 2, previous=fused)
     trails = next(replay)
     expected = tmesh.fuse(trails, 2, board := CountingDevice("ecpix5-trail", 3), previous=fused)
-    with tmesh.open_device("verilator", "ecpix5-trail") as device:
+    with tmesh.open_core("verilator", "ecpix5-trail") as device:
         before = device.cycles
         assert tmesh.fuse(trails, 2, device, previous=fused).verdict == expected.verdict
         seconds = (device.cycles - before) / device.info.clock_hz
     assert seconds == pytest.approx(board.cycles / 180e6, rel=0.05)
 
 
-def count_cycles(device: tmesh.Device) -> list[int]:
+def count_cycles(device: tmesh.TensorEngine) -> list[int]:
     """Run RELAX with long pauses, check its bits, and return the cycles after each call."""
-    model, totals = tmesh.open_device("model", SMALL), []
+    model, totals = tmesh.open_core("model", SMALL), []
     with device:
         for seed in range(3):
             rng = np.random.default_rng(seed)
             operands = draw_operands(rng, extreme=False, bodies=4, links=8, sweeps=2)
-            replies = (vars(each.run_relax(*operands, noisy=True)) for each in (device, model))
+            units = map(find_units, (device, model))
+            replies = (vars(each.run_relax(*operands, noisy=True)) for each in units)
             np.testing.assert_equal(*replies)
             totals.append(device.cycles)
             for _ in range(20):
-                device.counters()
-        assert not device.fallbacks
+                device.connection.counters()
+        assert not find_units(device).fallbacks
     return totals
 
 
 @pytest.mark.long
 def test_stopping_the_clock_of_an_idle_relax_changes_no_bit_and_no_cycle() -> None:
     never_stopped = simulation_verilog(build_clocked_core(SMALL, build_digest(SMALL)), None)
-    expected = count_cycles(VerilatorConnection(SMALL, verilog=never_stopped))
-    assert count_cycles(tmesh.open_device("verilator", SMALL)) == expected
+    expected = count_cycles(attach_core(VerilatorConnection(SMALL, verilog=never_stopped)))
+    assert count_cycles(tmesh.open_core("verilator", SMALL)) == expected
 
 
 @pytest.mark.long
 def test_the_netlist_takes_the_cycles_of_verilator() -> None:
-    expected = count_cycles(tmesh.open_device("verilator", SMALL))
-    assert count_cycles(tmesh.open_device("netlist", SMALL)) == expected
+    expected = count_cycles(tmesh.open_core("verilator", SMALL))
+    assert count_cycles(tmesh.open_core("netlist", SMALL)) == expected

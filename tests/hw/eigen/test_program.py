@@ -1,20 +1,10 @@
-"""The programs of the eigensolver of version 2: their cycles, and that no word is lost."""
+"""The programs of the eigensolver lose no word."""
 
 import itertools
 
 import pytest
 
-from tmesh_hw.eigen import HermitianJacobi
-from tmesh_hw.eigen.operations import OperationList
 from tmesh_hw.eigen.program import BANKS, READ, schedule_program, size_banks
-
-
-def test_one_unit_is_kept_busy_and_values_do_not_pay_for_vectors():
-    solver = HermitianJacobi(f=16, n=4, cordics=1, vectors=True, arithmetic=2)
-    for vectors, work, cycles in ((False, 58, 58), (True, 194, 197)):
-        operations = OperationList(4, vectors).operations
-        assert sum(operation.unit == "cordic" for operation in operations) == work
-        assert solver.interval(vectors=vectors) == cycles
 
 
 @pytest.mark.parametrize("latency", [1, *range(12, 25)])
@@ -49,8 +39,3 @@ def test_every_read_finds_the_word_of_its_matrix(latency):
                 assert banks[locate(tick, field, key[0])] == (key, start)
             else:
                 banks[locate(tick, field, key[0])] = key, start
-
-
-def test_version_2_refuses_8x8():
-    with pytest.raises(ValueError, match="n must be 2 or 4 with arithmetic 2, not 8"):
-        HermitianJacobi(f=16, n=8, cordics=1, arithmetic=2)

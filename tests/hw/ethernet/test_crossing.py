@@ -1,5 +1,6 @@
 """Words cross between the clocks of link and engine in order, and none survives a restart."""
 
+import dataclasses
 import random
 
 import pytest
@@ -9,7 +10,7 @@ from amaranth.sim import Simulator
 from tmesh.core.config import CONFIGS
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.crossing import ClockCrossing
-from tmesh_hw.ethernet import DatagramEngine
+from tmesh_hw.ethernet import EthernetEngine
 from tmesh_hw.layouts import word_layout
 
 
@@ -52,6 +53,6 @@ def test_each_session_gets_its_own_words_back_in_order(ratio: float, kind: str) 
 
 
 def test_a_design_that_wires_no_second_clock_needs_none() -> None:
-    design = DatagramEngine(config=CONFIGS["sim-gossip"])
+    design = EthernetEngine(config=dataclasses.replace(CONFIGS["ulx3s-25f-trail"], link=64))
     assert set(design.signature.members) == {"socket", "busy", "reset"}
     Fragment.get(design, None)

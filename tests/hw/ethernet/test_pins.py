@@ -27,5 +27,5 @@ def test_the_whole_board_fuses_amid_other_traffic(board, tmp_path):
 
 @pytest.mark.parametrize("board", [*BOARDS, "ulx3s-25f-trail"])
 def test_the_evidence_of_the_long_tests_gives_a_value(board):
-    with tmesh.open_device("model", board) as device:
+    with tmesh.open_core("model", board) as device:
         assert fuse_beside_model(choose_evidence(device.config), device).value

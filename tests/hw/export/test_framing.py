@@ -3,11 +3,10 @@
 import numpy as np
 import pytest
 
-from tmesh.core.config import CoreConfig
+from tests.hw.export.sieve import Sieve
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh_hw.catalogue import block, blocks
-from tmesh_hw.engine import Engine
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_sim import amaranth_bench
 from tmesh_sim.batches import verilated
@@ -18,17 +17,10 @@ from tmesh_sim.vectors import build
 
 #: Each block of the catalogue, as small as it comes.
 SMALL = {
-    "auditor": "f=4",
     "complex-multiplier": "width=4",
     "cordic": "f=4",
-    "datapath": "f=14",
-    "eigensolver": "f=4 n=4 cordics=1 vectors=true",
     "gossip": "f=4 agents=4 links=4",
-    "kronecker": "f=8 lanes=1",
     "normalise": "f=8 width=20 states=1 interval=4",
-    "operator-mac": "f=8 lanes=1",
-    "partial-trace": "width=4 keep=0",
-    "pauli-lane": "f=8",
     "quotient": "f=4",
     "registration": "f=4",
     "relax": "lanes=1 bodies=2 links=2 rows=2",
@@ -39,10 +31,6 @@ SMALL = {
     "tensor-partial-trace": "",
     "tensor-step": "interval=16",
 }
-
-#: The older blocks that do not answer every operand: the input flag that decides, and its value in
-#: an operand with a result.
-ANSWERED_IF = {"auditor": ("stated", 1), "pauli-lane": ("load", 0)}
 
 
 def draw_packet(top, rng, length):
@@ -59,12 +47,9 @@ def count_results(name, top, beats):
     operands, is_cut = -(-len(beats) // size), len(beats) % size > 0
     if name == "registration":
         return 1
-    if name not in ANSWERED_IF:
+    if name != "sieve":
         return operands
-    flag, value = ANSWERED_IF[name]
-    place = [each.name for each in top.flags("i")].index(flag)
-    flags = beats[size - 1 :: size, 0 if top.flag_word else 1]
-    answered = (flags >> place & 1 == value).tolist()
+    answered = (beats[size - 1 :: size, 0 if top.flag_word else 1] & 1).tolist()
     if is_cut:
         return sum(answered) + 1
     return sum(answered[:-1]) + 1 if any(answered) else 0
@@ -72,7 +57,7 @@ def count_results(name, top, beats):
 
 def check_framing(name, flag_word, run):
     """Send packets that end after each beat of an operand, or in a later one."""
-    top = Packets(block(f"{name} {SMALL[name]}"), 32, flag_word)
+    top = Packets(Sieve() if name == "sieve" else block(f"{name} {SMALL[name]}"), 32, flag_word)
     rng, size = np.random.default_rng(0), top.beats["i"]
     lengths = [*range(1, size + 2), 2 * size - 1, *[size, 2 * size, 3 * size] * 4, 3 * size + 1]
     packets = [draw_packet(top, rng, length) for length in rng.permutation(lengths)]
@@ -92,7 +77,7 @@ def test_every_block_is_checked() -> None:
 
 
 @pytest.mark.parametrize("flag_word", [False, True])
-@pytest.mark.parametrize("name", ["auditor", "complex-multiplier"])
+@pytest.mark.parametrize("name", ["sieve", "complex-multiplier"])
 def test_a_packet_of_any_length_gets_one_reply(name: str, flag_word: bool) -> None:
     def run(top, beats, count):
         return amaranth_bench.run(top, beats, stall=0.3, seed=1, answers=count).replies
@@ -113,25 +98,11 @@ def test_every_block_gives_one_reply_to_any_packet(name: str, flag_word: bool) -
     check_framing(name, flag_word, run)
 
 
-#: The engines: resident states and rounds, microcode, maps, and the older sweeps with SPECTRA.
-ENGINES = {
-    "engine": lambda: build("engine", 14, 1),
-    "microcoded_engine": lambda: build("microcoded_engine", 14, 1),
-    "geometry": lambda: build("geometry", 14, 1),
-    "sweeps": lambda: Engine(
-        config=CoreConfig(
-            f=14, lanes=1, agents=13, links=12, rounds=0, link=32, eigenvectors=False
-        ),
-        digest=DIGEST,
-    ),
-}
-
-
 @pytest.mark.long
-@pytest.mark.parametrize("name", ENGINES)
+@pytest.mark.parametrize("name", ["tensor_engine", "geometry"])
 def test_an_engine_answers_every_command_wherever_it_ends(name: str) -> None:
     """From a cut header to beyond the longest body. Counters of cycles differ from the model's."""
-    engine = ENGINES[name]()
+    engine = build(name, 14, 1)
     config, model = engine.config, EngineModel(engine.config, DIGEST)
     sent = [
         packet(config, command, argument, np.zeros(70), tag=length)[:length]

@@ -17,18 +17,10 @@ RELEASED_NAMES = {
     "tensor-jacobi": "tmesh_tensor_jacobi_block_10ed4048",
     "tensor-jacobi n=4": "tmesh_sized_jacobi_block_7f5b1db3",
     "parallel-jacobi": "tmesh_parallel_jacobi_block_cd37359d",
-    "auditor f=16": "tmesh_auditor_ea79316c",
     "complex-multiplier width=18": "tmesh_complex_multiply_13cfaab2",
     "cordic f=16": "tmesh_cordic_232e0493",
-    "eigensolver f=16 n=4 cordics=1 iterative=true vectors=true": (
-        "tmesh_triangle_jacobi_34ce0195"
-    ),
     "gossip f=16 agents=64 links=256": "tmesh_gossip_block_058fb6ff",
-    "kronecker f=16 lanes=1": "tmesh_kronecker_ea3bfa8e",
     "normalise f=16 width=40 states=1 interval=4": "tmesh_normalise_dbb4cf57",
-    "operator-mac f=16 lanes=1": "tmesh_operator_mac_5cb20bc1",
-    "partial-trace width=18 keep=0": "tmesh_partial_trace_57d4c0b6",
-    "pauli-lane f=16": "tmesh_patient_lane_0706576c",
     "quotient f=16": "tmesh_quotient_78d8780e",
     "registration f=16": "tmesh_registration_block_2b303545",
     "relax lanes=1 bodies=2 links=2 rows=2": "tmesh_relax_block_60ac16d1",

@@ -4,13 +4,12 @@ import numpy as np
 import pytest
 from amaranth.sim import Simulator
 
+from tests.hw.export.sieve import Sieve
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.catalogue import block as named_block
-from tmesh_hw.eigen import HermitianJacobi, TriangleJacobi
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_sim.harness import VerilatedCore
-from tmesh_sim.operands import spectra
 from tmesh_sim.payload_rows import PayloadField, fields, ports, rows
 from tmesh_sim.vectors import build, vectors
 
@@ -91,18 +90,13 @@ def send_packet(top, words, flags=()):
     return beats
 
 
-def test_a_dma_without_tuser_gets_vectors_and_flags_of_a_batch() -> None:
-    """The second matrix has a 2, which is just beyond Q(2, 16), and once wrapped to −2."""
-    text = "eigensolver f=16 n=2 cordics=1 iterative=true vectors=true"
-    top = Packets(named_block(text), 32, flag_word=True)
+def test_a_dma_without_tuser_gives_and_gets_the_flags_of_a_batch() -> None:
+    """The second product is conjugated. The third has a 128, which is just beyond its format."""
+    top = Packets(named_block("complex-multiplier width=8"), 32, flag_word=True)
     assert len(top.i.payload.user) == len(top.o.payload.user) == 0
-    one, with_vectors = 1 << 16, 0b10
-    batch = [0, one // 2, 0, 0, with_vectors, 2 * one, 0, 0, one // 2, with_vectors]
-    results = np.array(send_packet(top, batch))[:, 0].reshape(2, 11)
-    np.testing.assert_allclose(results[:, :2] / 2**22, [[-0.5, 0.5], [0.5, 2]], atol=1e-4)
-    columns = np.hypot(*results[0, 2:10].reshape(4, 2).T) / one
-    np.testing.assert_allclose(columns, np.sqrt(0.5), atol=1e-3)
-    assert results[:, 10].tolist() == [0, 1]
+    batch = [1, 2, 3, 4, 0, 1, 2, 3, 4, 1, 128, 0, 1, 0, 0]
+    results = np.array(send_packet(top, batch))[:, 0].reshape(3, 3)
+    assert results.tolist() == [[-5, 10, 0], [11, 2, 0], [127, 0, 1]]
 
 
 def test_numbers_beyond_their_format_are_clipped_and_flagged() -> None:
@@ -111,12 +105,10 @@ def test_numbers_beyond_their_format_are_clipped_and_flagged() -> None:
     assert beats == [(7, 0), (15, 1), (0, 1), (15, 1), (2, 0)]
 
 
-def test_a_clipped_opinion_flags_its_statement_only() -> None:
-    """Opinions have no result of their own. The means are 50/256 and 0."""
-    words = [40, 0, 60, 0, 50, 0, 9999, 0, -511, 0, 0, 0, 50, 0, 50, 0]
-    stated = [n in (5, 11, 15) for n in range(len(words))]
-    beats = send_packet(Packets(named_block("auditor f=8"), 32), words, stated)
-    assert beats == [(50, 0b01), (0, 0b11), (50, 0b01)]
+def test_a_clipped_operand_without_a_result_flags_only_the_next_result() -> None:
+    words = [40, 0, 50, 0, 9999, 0, 60, 0, 70, 0]
+    kept = [n in (3, 7, 9) for n in range(len(words))]
+    assert send_packet(Packets(Sieve(), 32), words, kept) == [(50, 0), (60, 1), (70, 0)]
 
 
 def test_a_cut_batch_ends_with_a_flagged_result() -> None:
@@ -130,22 +122,7 @@ def test_a_packet_shorter_than_an_operand_gets_a_flagged_result() -> None:
 
 
 def test_a_filler_ends_a_packet_whose_last_operand_has_no_result() -> None:
-    """An opinion follows the statement."""
-    top = Packets(named_block("auditor f=8"), 32)
-    assert send_packet(top, [50, 0, 50, 0, 7, 0], [0, 0, 0, 1, 0, 0]) == [(50, 0b01), (0, 0)]
-
-
-@pytest.mark.long
-def test_a_triangle_is_as_good_as_a_matrix() -> None:
-    whole, half = (
-        kind(f=9, n=4, cordics=1, iterative=True) for kind in (HermitianJacobi, TriangleJacobi)
-    )
-    x = spectra(np.random.default_rng(1), 6, 4, 9)["any"]
-    flags = np.zeros((len(x), 2))
-    with VerilatedCore(ports(half), simulation_verilog(half)) as core:
-        found, _ = core.run(rows(half.triangle(x), flags))
-    model = whole.model(x)
-    np.testing.assert_array_equal(found, rows(model.values, model.saturated))
+    assert send_packet(Packets(Sieve(), 32), [50, 0, 7, 0], [0, 1, 0, 0]) == [(50, 0), (0, 0)]
 
 
 def test_a_beat_has_a_width_of_axi() -> None:

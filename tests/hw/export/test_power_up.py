@@ -24,22 +24,13 @@ BENCH = Path(__file__).with_name("power_up_tb.v")
 
 #: Blocks with their lanes or CORDIC units. The other blocks are parts of these.
 BLOCKS = [
-    ("auditor", 1),
     ("complex_multiply", 1),
     ("cordic", 1),
-    ("engine", 1),
     ("entropy", 1),
     ("geometry", 1),
-    ("gossip", 1),
-    ("jacobi_2", 2),
-    ("jacobi_4", 1),
-    ("jacobi_4", 4),
+    ("real_jacobi", 1),
     ("real_jacobi", 2),
-    ("kronecker", 1),
     ("normalise", 1),
-    ("operator_mac", 1),
-    ("partial_trace_0", 1),
-    ("pauli_lane", 1),
     ("quotient", 1),
     ("square_root", 1),
     ("tensor_engine", 1),
@@ -82,20 +73,7 @@ def collect_replies(
     return re.findall(r"reply 0*(\w+)", said)
 
 
-@pytest.mark.long_cases(
-    name=[
-        "engine",
-        "geometry",
-        "jacobi_4",
-        "tensor_engine",
-        "auditor",
-        "gossip",
-        "jacobi_2",
-        "real_jacobi",
-        "operator_mac",
-        "pauli_lane",
-    ]
-)
+@pytest.mark.long_cases(name=["geometry", "tensor_engine", "real_jacobi"])
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "lanes"), BLOCKS)
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:

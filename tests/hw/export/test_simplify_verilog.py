@@ -10,15 +10,14 @@ from amaranth.back import rtlil
 from amaranth.lib.memory import Memory
 
 from tmesh_hw import yosys
+from tmesh_hw.blocks import Quotient, SquareRoot
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.export.simplify_verilog import simplify_verilog
-from tmesh_legacy.hw.resident import Interlock
-from tmesh_legacy.hw.rounds.quotient import Quotient
 
 WRITE = ("proc -nomux", "memory_collect", "write_verilog -norename -noattr {out}")
 
 COMPONENTS = {
-    "interlock": Interlock(lanes=2, row=4, distance=6),
+    "square root": SquareRoot(width=4),
     "quotient": Quotient(f=8),
 }
 
@@ -37,7 +36,6 @@ def equal(folder: Path, before: str, after: str) -> bool:
     return "Equivalence successfully proven!" in text
 
 
-@pytest.mark.long_cases(name=["interlock"])
 @pytest.mark.slow_cases(name=["quotient"])
 @pytest.mark.parametrize("name", COMPONENTS)
 def test_it_is_the_same_circuit(name: str, tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from systemrdl import RDLCompiler
 
+from tests.hw.ip.counting_stand_in import Counting
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import Packets
 from tmesh_hw.ip import block_design, package, write
@@ -75,9 +76,11 @@ READERS = {
 
 @pytest.fixture(scope="module")
 def engine(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The folder with the exported engine of the iCEBreaker."""
+    """The folder with the files of the small tensor engine, around a stand-in for its circuit."""
     folder = tmp_path_factory.mktemp("engine")
-    package.write("icebreaker", str(folder))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(package, "Engine", Counting)
+        package.write("ulx3s-25f-tensor", str(folder))
     return folder
 
 
@@ -87,7 +90,7 @@ def test_descriptions_are_read_by_their_tools(suffix: str, solver: Path, engine:
     tool, *options = READERS[suffix]
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not on PATH")
-    for folder, name in ((solver, "solver"), (engine, "tmesh_icebreaker")):
+    for folder, name in ((solver, "solver"), (engine, "tmesh_ulx3s_25f_tensor")):
         run(folder, tool, *options, f"{name}.{suffix}")
 
 
@@ -100,7 +103,7 @@ def test_a_systemrdl_compiler_finds_the_registers(tmp_path: Path) -> None:
     assert [name for name, one in found.items() if one.has_sw_writable] == ["control"]
 
 
-@pytest.mark.parametrize("text", [*PACKED, "datapath f=16 lanes=1"])
+@pytest.mark.parametrize("text", PACKED)
 @pytest.mark.parametrize("flag_word", [False, True])
 def test_every_block_has_its_words_and_its_pace(text: str, flag_word: bool) -> None:
     design = Design("some", text, "", [], 1e8, packets=Packets(block(text), 64, flag_word))
@@ -159,15 +162,17 @@ def test_sizes_that_a_block_cannot_have_are_refused(text: str, error: str) -> No
         block(text)
 
 
-@pytest.mark.parametrize(("text", "clocks"), [("auditor f=16", 20), ("cordic f=16", 3)])
+@pytest.mark.parametrize(
+    ("text", "clocks"), [("complex-multiplier width=18", 4), ("cordic f=16", 3)]
+)
 def test_short_beats_slow_a_block_down(text: str, clocks: int) -> None:
-    """Ten packets of two words each, and one of three words."""
+    """Their operands have four and three words."""
     design = Design("some", text, "", [], 1e8, packets=Packets(block(text), 32))
     assert f"begins an operation every {clocks} clocks on average" in FILES["md"](design)
 
 
 def test_the_same_blocks_are_exported() -> None:
-    assert {text.split()[0] for text in PACKED} == {*blocks()} - {"datapath"}
+    assert {text.split()[0] for text in PACKED} == {*blocks()}
 
 
 def test_every_file_names_the_ports_of_the_module(solver: Path) -> None:

@@ -11,21 +11,17 @@ from typing import Any, cast
 
 import numpy as np
 import pytest
-from amaranth import Cat, Module, Signal
-from amaranth.lib import stream, wiring
-from amaranth.lib.wiring import In, Out
 from amaranth.sim import Simulator
 
-from tmesh.core.config import CONFIGS, CoreConfig
+from tests.hw.ip.counting_stand_in import Counting
+from tmesh.core.config import CONFIGS
 from tmesh_hw.engine import Engine
 from tmesh_hw.ip import REGISTERS, package, ports
 from tmesh_hw.ip.top import IpTop
-from tmesh_hw.layouts import word_layout
 
 DOCS = Path(__file__).parents[3] / "docs/hardware/exports.md"
 
-#: All blocks, and little of each.
-SMALL = CoreConfig(lanes=1, gossip_lanes=1, agents=64, operators=2, rounds=1, eigenvectors=False)
+SMALL = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=64)
 
 
 def fusesoc(command: str, folder: Path) -> subprocess.CompletedProcess[str]:
@@ -50,6 +46,7 @@ def test_the_documented_command_lints_the_package(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Warning" not in done.stdout + done.stderr
     text = source.read_text(encoding="utf-8")
+    assert not re.search("MULT18X18D|DP16KD", text), "a vendor is in it"
     source.write_text(text.replace("endmodule", "wire x; assign m_axis_tlast = x;\nendmodule"))
     (tmp_path / ".venv").unlink()
     broken = fusesoc(command, tmp_path)
@@ -57,15 +54,17 @@ def test_the_documented_command_lints_the_package(tmp_path: Path) -> None:
     assert "UNDRIVEN" in broken.stdout + broken.stderr
 
 
-@pytest.mark.slow
-def test_each_configuration_has_a_name_of_its_own(tmp_path: Path) -> None:
+def test_each_configuration_has_a_name_of_its_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """For the module, its files and its core: two of them are parts of one FuseSoC tree."""
-    other = dataclasses.replace(SMALL, operators=3)
+    monkeypatch.setattr(package, "Engine", Counting)
+    other = dataclasses.replace(SMALL, tensor_operators=4)
     names = [package.module_name(config) for config in (*CONFIGS, SMALL, other)]
     assert len(set(names)) == len(names)
     assert all(re.fullmatch(r"tmesh_[a-z0-9_]+", name) for name in names)
-    assert package.module_name(CONFIGS["icebreaker"]) == "tmesh_icebreaker"
-    made = [package.write(config, tmp_path)[:2] for config in ("icebreaker", "ulx3s-25f")]
+    assert package.module_name(CONFIGS["ecpix5-tensor"]) == "tmesh_ecpix5_tensor"
+    made = [package.write(config, tmp_path)[:2] for config in ("ecpix5-tensor", SMALL)]
     sources, cores = zip(*made, strict=True)
     for pattern, files in (
         (r"^module (\S+)\(", sources),
@@ -75,8 +74,6 @@ def test_each_configuration_has_a_name_of_its_own(tmp_path: Path) -> None:
         found = [re.findall(pattern, file.read_text("utf-8"), re.MULTILINE) for file in files]
         assert [len(names) for names in found] == [1, 1]
         assert found[0] != found[1]
-    words = sources[0].read_text(encoding="utf-8").split()
-    assert not any("MULT18X18D" in word or "SB_" in word for word in words), "a vendor is in it"
 
 
 def test_addresses_and_names_are_unique() -> None:
@@ -87,42 +84,13 @@ def test_addresses_and_names_are_unique() -> None:
     assert len(set(names)) == len(names)
 
 
-class Counting(wiring.Component):
-    """An engine of which each command is a word n, and its reply the words n, n + 1, n + 2, with
-    pauses before each."""
-
-    def __init__(self) -> None:
-        self.config, self.digest = dataclasses.replace(SMALL, link=32), 0
-        word = stream.Signature(word_layout(32))
-        super().__init__({"i": In(word), "o": Out(word)})
-
-    def elaborate(self, platform: Any) -> Module:
-        m = Module()
-        number, left, pause = Signal(32), Signal(2), Signal(4, init=1)
-        m.d.sync += pause.eq(Cat(pause[-1] ^ pause[0], pause))
-        m.d.comb += [
-            self.i.ready.eq(left == 0),
-            self.o.valid.eq((left > 0) & pause[0]),
-            self.o.payload.data.eq(number),
-            self.o.payload.last.eq(left == 1),
-        ]
-        # An offered word stays.
-        with m.If(self.o.valid & ~self.o.ready):
-            m.d.sync += pause.eq(pause)
-        with m.If(self.i.valid & self.i.ready):
-            m.d.sync += [number.eq(self.i.payload.data), left.eq(3)]
-        with m.Elif(self.o.valid & self.o.ready):
-            m.d.sync += [number.eq(number + 1), left.eq(left - 1)]
-        return m
-
-
 @pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_resets_by_software_tear_one_reply_at_most(seed: int) -> None:
     """At any moment, with stalls on each side: a torn reply has its end, an offered word stays, and
     each command after the reset is answered once, in order."""
     rng = np.random.default_rng(seed)
-    top = IpTop(cast(Engine, Counting()))
+    top = IpTop(cast(Engine, Counting(config=SMALL)))
     port = top.signals
     packets: list[list[int]] = [[]]
     # Commands of each turn; between two turns there is a reset.
@@ -202,9 +170,3 @@ def test_resets_by_software_tear_one_reply_at_most(seed: int) -> None:
         # None before it is missing.
         assert mine == turn[: len(mine)]
     assert turns[-1][-1] in answered
-
-
-def test_a_core_without_packets_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match=r"must have an engine \(see matrix_engine\)"):
-        package.write("narrow", tmp_path)
-    assert not list(tmp_path.iterdir())

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tests.hw.ip.counting_stand_in import Counting
 from tests.waiting import PATIENCE
 from tmesh_hw.ip import package
 
@@ -16,7 +17,7 @@ from litex.soc.integration.soc import SoCRegion
 from litex.soc.integration.soc_core import SoCMini
 from litex.soc.interconnect import wishbone
 from migen import ClockDomain
-from tmesh_icebreaker import TmeshIcebreaker
+from tmesh_ecpix5_tensor import TmeshEcpix5Tensor
 
 master = wishbone.Interface()
 platform = GenericPlatform("", [("clk", 0, Pins(1)), ("rst", 0, Pins(1)), *master.get_ios("wb")])
@@ -25,7 +26,7 @@ soc.cd_sys = ClockDomain("sys")
 soc.comb += [soc.cd_sys.clk.eq(platform.request("clk")), soc.cd_sys.rst.eq(platform.request("rst"))]
 soc.comb += master.connect_to_pads(platform.request("wb"), mode="slave")
 soc.bus.add_master("host", master)
-soc.engine = TmeshIcebreaker(platform)
+soc.engine = TmeshEcpix5Tensor(platform)
 soc.bus.add_slave("engine", soc.engine.bus, SoCRegion(origin=0x3000_0000, size=0x40))
 soc.finalize()
 fragment = soc.get_fragment()
@@ -62,7 +63,7 @@ endmodule
 
 
 @pytest.mark.slow
-def test_a_wishbone_master_reads_and_writes_the_registers(tmp_path):
+def test_a_wishbone_master_reads_and_writes_the_registers(tmp_path, monkeypatch):
     def run(*command):
         done = subprocess.run(
             command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE
@@ -70,12 +71,13 @@ def test_a_wishbone_master_reads_and_writes_the_registers(tmp_path):
         assert done.returncode == 0, done.stderr[-2000:]
         return done.stdout
 
-    package.write("icebreaker", tmp_path)
+    monkeypatch.setattr(package, "Engine", Counting)
+    package.write("ecpix5-tensor", tmp_path)
     (tmp_path / "soc.py").write_text(SOC)
     run(sys.executable, "-W", "ignore", "soc.py")
     if shutil.which("iverilog") is None:
         pytest.skip("iverilog is not on PATH (Debian: apt-get install iverilog)")
     (tmp_path / "bench.v").write_text(BENCH)
-    run("iverilog", "-g2005", "-o", "bench", "bench.v", "soc.v", "tmesh_icebreaker.v")
+    run("iverilog", "-g2005", "-o", "bench", "bench.v", "soc.v", "tmesh_ecpix5_tensor.v")
     words = [int(word, 16) for word in run("vvp", "-n", "bench").split()[:4]]
     assert words == [int.from_bytes(b"TMSH", "little"), 8192, 0, 1]

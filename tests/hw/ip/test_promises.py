@@ -14,25 +14,21 @@ from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.routed import read_routed
 from tmesh_sim.exports import PACKED
 
-BLOCKS = (*PACKED, "datapath", "tensor-jacobi n=3 f=9")
+BLOCKS = (*PACKED, "tensor-jacobi n=3 f=9")
 ROUTED = [*read_routed().values(), *read_routed("ecp5").values()]
 
 #: The blocks that round nothing, or only to the integer that defines their result.
-EXACT = "complex-multiplier", "partial-trace", "square-root", "tensor-partial-trace"
+EXACT = "complex-multiplier", "square-root", "tensor-partial-trace"
 
 #: The limits that the manual knows, and the blocks whose sheets must name each.
 LIMITS = {
-    "leave the Bloch ball": ("tensor-step", "datapath"),
-    r"below half .*is lost": ("tensor-step", "datapath", "gossip", "pauli-lane"),
+    "leave the Bloch ball": ("tensor-step",),
+    r"below half .*is lost": ("tensor-step", "gossip"),
     "error of (its|the|their) trace doubles|doubles the error of the trace": (
-        *("tensor-partial-trace", "partial-trace", "datapath"),
+        "tensor-partial-trace",
     ),
-    "drift if it is fed back": ("tensor-mac", "operator-mac"),
-    "Scaling the input(?s:.*)phase is arbitrary": (
-        "tensor-jacobi",
-        "parallel-jacobi",
-        "eigensolver",
-    ),
+    "drift if it is fed back": ("tensor-mac",),
+    "Scaling the input(?s:.*)phase is arbitrary": ("tensor-jacobi", "parallel-jacobi"),
     "does not clear the memories": ("gossip", "relax"),
 }
 
@@ -51,7 +47,7 @@ def test_a_blocks_sheet_has_its_error_bound_and_its_limits(text):
         assert name not in names or re.search(pattern, prose), pattern
 
 
-@pytest.mark.parametrize("name", [name for name, each in CONFIGS.items() if each.has_engine])
+@pytest.mark.parametrize("name", CONFIGS)
 def test_an_engines_files_have_its_limits_and_its_format(name, tmp_path):
     config = CONFIGS[name]
     design = Design("e", "", "", [], 1e8, config=config)

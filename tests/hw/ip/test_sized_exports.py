@@ -199,7 +199,7 @@ def list_parallel_rows():
         }
         mhz = read_routed("ecp5")[f"parallel-jacobi n={n}"]["mhz"]
         for case, steps in cases.items():
-            interval, latency, _ = count_port_cycles(JacobiForm(n, 16, True), 1, steps=steps)
+            interval, latency = count_port_cycles(JacobiForm(n, 16, True), 1, steps=steps)
             times = f"{latency / mhz:.1f} | {(latency + count_transfers(n)) / mhz:.1f}"
             yield f"| {n}×{n}, {case} | {steps} | {interval:,} | {latency:,} | {times} |"
 

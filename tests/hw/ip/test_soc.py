@@ -86,7 +86,7 @@ def test_the_tensor_engine_is_exported_for_a_kria(tmp_path):
 
 @pytest.mark.parametrize(
     ("config", "part", "message"),
-    [("default", "k26", "relax_lanes must not be 0"), ("k26-trail", "k27", "part must be")],
+    [("ecpix5-map", "k26", "relax_lanes must not be 0"), ("k26-trail", "k27", "part must be")],
 )
 def test_a_wrong_engine_or_part_is_refused(config, part, message, tmp_path):
     with pytest.raises(ValueError, match=message):

@@ -4,7 +4,6 @@ import re
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import pytest
 from amaranth.sim import Simulator
 
@@ -56,21 +55,9 @@ def test_the_page_shows_the_handshake_of_a_multiplier(reset: str, valid: str, re
     assert picture in (DOCS / "ip.md").read_text("utf-8"), picture
 
 
-@pytest.mark.long
-def test_the_page_shows_the_bursts_of_a_solver() -> None:
-    high = "‾" * 1800
-    inputs = {"aresetn": high, "s_axis_tvalid": high, "m_axis_tready": high}
-    levels = simulated("eigensolver f=16 n=4 cordics=4", **inputs)
-    rows = dict[str, str]()
-    for name, port in (("matrices in", "s_axis_tready"), ("results out", "m_axis_tvalid")):
-        counts = (np.array(list(levels[port])) == "‾").reshape(-1, 18).sum(axis=1)
-        rows[name] = "".join(str(count or "_") for count in counts)
-    assert drawn(rows) in (DOCS / "older/designs.md").read_text("utf-8"), drawn(rows)
-
-
 @pytest.mark.parametrize(
     "text",
-    ["tensor-kronecker", "tensor-partial-trace", "cordic f=4", "partial-trace width=4 keep=0"],
+    ["tensor-kronecker", "tensor-partial-trace", "cordic f=4", "complex-multiplier width=4"],
 )
 def test_a_sheet_states_the_latency_at_the_ports(text: str) -> None:
     high = "‾" * 40

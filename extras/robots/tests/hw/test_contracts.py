@@ -21,7 +21,7 @@ CASES = 20_000
 
 #: The blocks that only store, order or connect, and so have no *Numerics*.
 WITHOUT_ARITHMETIC = {
-    *("BodyTable", "LinkScheduler", "LossQueue", "PairedMemory", "Sequencer"),
+    *("BodyTable", "DeepMemory", "LinkScheduler", "LossQueue", "PairedMemory", "Sequencer"),
     *("Lane", "LinkPipeline", "Cluster"),
 }
 
@@ -59,7 +59,7 @@ def test_each_block_states_its_numerics_and_the_cells_that_it_takes(name):
         assert read_section(block, "Numerics") or block.__name__ in WITHOUT_ARITHMETIC, block
         if name == "ecpix5-trail":
             assert read_count(r"(\d+) multipliers", block) == cells["MULT18X18D"], block
-            if block.__name__ != "PairedMemory":  # its size is a parameter
+            if block.__name__ not in ("DeepMemory", "PairedMemory"):  # their sizes are parameters
                 assert read_count(r"(\d+) block RAMs", block) == cells["DP16KD"], block
         elif "if compact" in read_section(block, "Resources"):
             assert read_count(r"(\d+) if compact", block) == cells["MULT18X18D"], block

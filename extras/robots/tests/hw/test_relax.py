@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from amaranth.sim import Simulator
 
-from tmesh import Device, open_device
+from tmesh import TensorEngine, open_core
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh_hw.export import simulation_verilog
@@ -17,6 +17,7 @@ from tmesh_robots.relax.commands import Framework, RelaxCall
 from tmesh_robots.relax.golden.logarithms import ANGLE_BITS, cosine, sine
 from tmesh_robots.sim.relax_operands import draw_operands
 from tmesh_robots.sim.relax_packets import draw_engine_rows, relax_config
+from tmesh_robots.units import find_units
 from tmesh_sim.batches import STALLS
 from tmesh_sim.board import SimulatedBoard
 from tmesh_sim.cells import with_models
@@ -28,19 +29,20 @@ BOARD = CONFIGS["ecpix5-trail"]
 
 
 @pytest.fixture(scope="module")
-def core() -> Iterator[Device]:
-    with open_device("verilator", BOARD) as device:
+def core() -> Iterator[TensorEngine]:
+    with open_core("verilator", BOARD) as device:
         yield device
 
 
-def compare(device: Device, operands: tuple, noisy: bool = True) -> int:
+def compare(device: TensorEngine, operands: tuple, noisy: bool = True) -> int:
     """Assert that the device itself gives the results of `model`; return its cycles."""
-    model, cycles = open_device("model", BOARD), device.cycles
+    model, cycles = open_core("model", BOARD), device.cycles
     rng = np.random.default_rng(len(operands[0].rows))
     errors = {"seed": rng.integers(65536), "exempt": rng.random(len(operands[0].links)) < 0.3}
-    replies = (vars(each.run_relax(*operands, noisy=noisy, **errors)) for each in (device, model))
+    units = map(find_units, (device, model))
+    replies = (vars(each.run_relax(*operands, noisy=noisy, **errors)) for each in units)
     np.testing.assert_equal(*replies)
-    assert not device.fallbacks
+    assert not find_units(device).fallbacks
     return device.cycles - cycles
 
 
@@ -75,18 +77,19 @@ def test_the_table_has_the_sine_and_cosine_of_every_angle() -> None:
 @pytest.mark.slow
 class TestTheBoardsCore:
     @pytest.mark.parametrize("extreme", [False, True])
-    def test_it_has_the_bits_of_the_model(self, core: Device, extreme: bool) -> None:
+    def test_it_has_the_bits_of_the_model(self, core: TensorEngine, extreme: bool) -> None:
         for seed in range(8):
             compare(core, draw(seed, extreme=extreme, bodies=2 + seed, links=12), seed % 2 == 1)
 
-    def test_each_call_of_a_batch_has_its_own_tables_and_seed(self, core: Device) -> None:
+    def test_each_call_of_a_batch_has_its_own_tables_and_seed(self, core: TensorEngine) -> None:
         small, large = (RelaxCall(*draw(links=n), True, 5, np.arange(n) == 1) for n in (4, 12))
         calls = [large, large._replace(seed=6), small._replace(noisy=False), small, large]
-        replies = (each.run_relax_batch(calls) for each in (core, open_device("model", BOARD)))
+        units = map(find_units, (core, open_core("model", BOARD)))
+        replies = (each.run_relax_batch(calls) for each in units)
         np.testing.assert_equal(*(list(map(vars, batch)) for batch in replies))
-        assert not core.fallbacks
+        assert not find_units(core).fallbacks
 
-    def test_full_memories_hold_a_swarm(self, core: Device) -> None:
+    def test_full_memories_hold_a_swarm(self, core: TensorEngine) -> None:
         compare(core, draw_even(BOARD.relax_bodies, BOARD.relax_links, BOARD.relax_rows, 1))
 
     @pytest.mark.parametrize(
@@ -104,8 +107,9 @@ class TestTheBoardsCore:
     def test_stalled_and_refused_packets_get_the_models_replies(self, core, stalls) -> None:
         rng, model = np.random.default_rng(1), EngineModel(BOARD, int(core.info.digest, 16))
         inputs, expected = draw_engine_rows(relax_config(16, 8), rng, model)
-        with open_device("verilator", BOARD) as fresh:
-            replies, _ = fresh._core.run(inputs, len(expected), fresh._patience, stalls=stalls)
+        with open_core("verilator", BOARD) as fresh:
+            link = fresh.connection
+            replies, _ = link._core.run(inputs, len(expected), link._patience, stalls=stalls)
         np.testing.assert_array_equal(replies, expected)
 
 
@@ -113,7 +117,7 @@ class TestTheBoardsCore:
 @pytest.mark.parametrize(("lanes", "movers"), [(1, 1), (2, 1), (4, 1), (16, 2)])
 def test_other_numbers_of_lanes_have_the_same_bits(lanes: int, movers: int) -> None:
     config = dataclasses.replace(relax_config(16, lanes, movers), relax_rows=2600)
-    with open_device("verilator", config) as device:
+    with open_core("verilator", config) as device:
         for seed in range(8):
             compare(device, draw(seed, extreme=seed % 2 == 1, bodies=2 + seed, links=20))
 
@@ -121,8 +125,8 @@ def test_other_numbers_of_lanes_have_the_same_bits(lanes: int, movers: int) -> N
 @pytest.mark.long
 def test_a_serial_board_reveals_its_unit_and_runs_a_long_command() -> None:
     config = CONFIGS["ulx3s-25f-trail"]
-    with SimulatedBoard(config) as board, open_device(f"serial:{board.path}") as device:
-        assert (device.config, device.has_relax) == (config, True)
+    with SimulatedBoard(config) as board, open_core(f"serial:{board.path}") as device:
+        assert device.config == config
         assert compare(device, draw_even(4, 20, 600, 150)) > 32 * 150 * 600
 
 

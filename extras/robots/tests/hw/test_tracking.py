@@ -14,6 +14,7 @@ from tmesh_robots.sim.engine_cycles import RELAX, ROWS, SHORT, SWEEPS, CountingD
 from tmesh_robots.sim.relax_operands import draw_operands
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS
+from tmesh_robots.units import find_units
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 #: The robots that each engine tracks, as docs/poses/units.md says.
@@ -51,7 +52,7 @@ def test_an_acquisition_takes_fewer_cycles_in_proportion_to_the_lanes() -> None:
     trails, cycles = draw_flight(64, 0).to_trails(), {}
     for name in ROBOTS.keys() - {"ulx3s-25f-trail", "zynq7020-trail"}:
         tmesh.fuse(trails, 9, device := CountingDevice(name, ratio=1))
-        assert not device.fallbacks
+        assert not find_units(device).fallbacks
         cycles[device.config.relax_lanes] = add_shares(device.shares, RELAX)
     assert cycles[16] <= 0.52 * cycles[8]
     assert cycles[32] <= 0.28 * cycles[8]
@@ -76,11 +77,11 @@ def test_a_tick_beyond_the_memories_costs_the_engine_nothing() -> None:
 @pytest.mark.parametrize("name", ["ulx3s-25f-trail", "ecpix5-trail", "k26-trail"])
 def test_the_gateware_tracks_with_the_models_bits_in_the_counted_cycles(name: str) -> None:
     counting, tick = CountingDevice(name), prepare_tick(ROBOTS[name])
-    with tmesh.open_device("verilator", name) as device:
+    with tmesh.open_core("verilator", name) as device:
         fused, expected = tick(device), tick(counting)
     assert (fused.verdict, fused.checkpoint) == (expected.verdict, expected.checkpoint)
     assert fused.host_operations["mac"] == 0
-    assert device.fallbacks == counting.fallbacks
+    assert find_units(device).fallbacks == find_units(counting).fallbacks
     assert device.cycles == pytest.approx(counting.cycles, rel=0.02)
 
 
@@ -91,9 +92,9 @@ def test_an_ethernet_board_reports_the_time_that_its_simulation_took() -> None:
     operands = draw_operands(np.random.default_rng(0), extreme=False, bodies=4, links=8, sweeps=40)
     with (
         SimulatedEthernetBoard(config) as board,
-        tmesh.open_device(board.device, config, timeout=60) as device,
+        tmesh.open_core(board.device, config, timeout=60) as device,
     ):
         before, start = device.cycles, board.core.cycles
-        device.run_relax(*operands, noisy=True)
+        find_units(device).run_relax(*operands, noisy=True)
         told = (device.cycles - before) / device.info.clock_hz
         assert told == pytest.approx((board.core.cycles - start) / config.clock_hz, rel=0.2)
