@@ -36,13 +36,18 @@ def run_fusion(
         raise InvalidInput("this core is closed")
     cause = "unsupported"
     if suits_kind(device.config, kind):
+        core = FusionCore(device)
         try:
             with suspend_tolerance():
-                return fuse(FusionCore(device))
+                result = fuse(core)
         except NotSupported as refusal:
             if device.connection is None:
                 raise
             cause = "capacity" if isinstance(refusal, CapacityExceeded) else cause
+        else:
+            if core.fallback:  # the host has computed single calls for poses
+                _log_once(device.info.device, core.fallback)
+            return result
     model = open_model(kind.config or DEFAULT_ENGINE)
     if device.connection is None:
         return fuse(FusionCore(model))
@@ -66,4 +71,4 @@ def suits_kind(config: CoreConfig, kind: Kind[Any, Any, Any]) -> bool:
 
 @functools.cache
 def _log_once(device: str, cause: str) -> None:
-    log.warning("%s %s, so `model` fuses in its place, with the same bits", device, CAUSES[cause])
+    log.warning("%s %s, so `model` fuses in its place", device, CAUSES[cause])

@@ -88,7 +88,7 @@ class WrongBits(EngineError):
 
 
 class LinkError(TMeshError, ConnectionError):
-    """The board is unreachable or answers wrongly. `Link.connect` reconnects."""
+    """The board is unreachable or answers wrongly. Open the core again to reset it."""
 
 
 class TakenOver(LinkError):

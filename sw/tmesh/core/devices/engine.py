@@ -120,6 +120,11 @@ class TensorEngine:
         if self.connection:
             self.connection.close()
 
+    def __getstate__(self) -> dict[str, Any]:
+        if self.connection:
+            self.connection.__getstate__()  # a board refuses even a shallow copy
+        return vars(self)
+
     def __enter__(self) -> Self:
         return self
 

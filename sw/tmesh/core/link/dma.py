@@ -83,7 +83,7 @@ class DmaLink(OwnedLink):
         or is short. The DMA and the engine are then reset, so the next exchange starts afresh.
         """
         if self._dma is None:
-            raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
+            raise LinkError(f"{self.name}: not connected; open the core again")
         with self._hold_link():
             try:
                 return self._exchange(words, last, answers)

@@ -110,7 +110,7 @@ class Link(OwnedLink):
         `packing` may fill in the words while the first ones travel. It yields how many are ready.
         """
         if self._transport is None:
-            raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
+            raise LinkError(f"{self.name}: not connected; open the core again")
         with self._hold_link():
             self._packing, self._packed = iter(packing), 0
             try:

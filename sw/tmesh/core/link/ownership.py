@@ -70,7 +70,7 @@ class OwnedLink:
             if uses != self._uses and not take_over:
                 raise LinkError(
                     f"{self.name}: the link belongs to process {user}; "
-                    "use threads, or take it over with reconnect()"
+                    "use threads, or open the core again"
                 )
             _LAYOUT.pack_into(self._record.memory, 0, uses + 1, os.getpid())
             try:
