@@ -21,8 +21,9 @@ from pathlib import Path
 
 import numpy as np
 
-from tmesh import Drift, Transaction, density, open_device, plan_interference
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh import Drift, Transaction, density, open_core, plan_interference
+from tmesh.core.devices import TensorEngine
+from tmesh.core.devices.software import open_model
 from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import DATAPATH
@@ -31,6 +32,7 @@ from tmesh.fusion import collapse, encode_evidence
 from tmesh_robots.relax.golden.relax import relax as golden_relax
 from tmesh_robots.relax.tuned.relax import relax as tuned_relax
 from tmesh_robots.sim.relax_operands import draw_operands
+from tmesh_robots.units import find_units, open_golden_poses
 
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "aarch64"
@@ -139,7 +141,7 @@ def encode_mission(*, anchored: bool) -> list[list[str]]:
 
 def track_missions(missions: dict[str, list[list[str]]]) -> dict[str, str]:
     """Track each mission, and return the digest of each tick."""
-    digests, device = {}, open_device("model", "ecpix5-trail")
+    digests, device = {}, open_core("model", "ecpix5-trail")
     for name, ticks in missions.items():
         checkpoint = b""
         for tick, encoded in enumerate(ticks):
@@ -156,7 +158,7 @@ def track_missions(missions: dict[str, list[list[str]]]) -> dict[str, str]:
 def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
     """Collapse each case, and return the values' digests."""
     digests = {}
-    device = open_device("model", "ecpix5-tensor")
+    device = open_core("model", "ecpix5-tensor")
     for name, encoded in cases.items():
         reports = dict(enumerate(map(bytes.fromhex, encoded)))
         fused = collapse(reports, len(reports), max(1, len(reports) // 7), device)
@@ -182,7 +184,7 @@ def hash_block(blocks: dict[str, list[str]]) -> dict[str, str]:
     digests = {}
     for name, encoded in blocks.items():
         reports = dict(enumerate(map(bytes.fromhex, encoded)))
-        fused = collapse(reports, len(reports), 1, open_device("model", "ecpix5-tensor"))
+        fused = collapse(reports, len(reports), 1, open_core("model", "ecpix5-tensor"))
         assert fused.backed
         digests[name] = fused.verdict.digest.hex()
     return digests
@@ -202,13 +204,13 @@ def hash_relaxations(*, tuned: bool) -> dict[str, str]:
     return digests
 
 
-def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
+def hash_matrix_operations(device: TensorEngine) -> dict[str, str]:
     """Return digests of the core's commands on any integers, and of its calls on states."""
     rng, f = np.random.default_rng(0), device.config.f
     u, x = rng.integers(-2 << f, 2 << f, (2, 999, 4, 4, 2)) >> rng.integers(6, size=(999, 1, 1, 1))
     codes = *DATAPATH, *SPECTRAL
     results = {code.name: vars(device.run_command(code, u, x)).values() for code in codes}
-    results["COMPOSE"] = [device.run_compose(u[:, 0, :, 0], x[:, 0, :, 0])]
+    results["COMPOSE"] = [find_units(device).run_compose(u[:, 0, :, 0], x[:, 0, :, 0])]
     # These operands are exact in float64, and so the same on both sides.
     a, b = density(rng.integers(-1 << 19, 1 << 19, (2, 999, 3)) / 2**20)
     operator, joint = (np.eye(4) + 1j * np.eye(4)[[0, 2, 1, 3]]) * 0.7, device.kron(a, b)
@@ -234,7 +236,7 @@ def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
     }
 
 
-def apply_circuits(device: GoldenDevice, operator: np.ndarray, swarms: list) -> list[np.ndarray]:
+def apply_circuits(device: TensorEngine, operator: np.ndarray, swarms: list) -> list[np.ndarray]:
     """Apply gates to two to six of the qubits of each swarm, as joint states and in hyperedges."""
     results = []
     for k, states in itertools.product(range(2, 7), swarms):
@@ -251,7 +253,7 @@ def compute_all(inputs: dict, *, tuned: bool) -> dict[str, str]:
     if "block" in inputs:
         digests |= hash_block(inputs["block"])
     if "kernel" in inputs:
-        device = ModelDevice("ecpix5-tensor") if tuned else GoldenDevice("ecpix5-tensor")
+        device = open_model("ecpix5-tensor") if tuned else open_golden_poses("ecpix5-tensor")
         digests |= hash_relaxations(tuned=tuned) | hash_matrix_operations(device)
     return digests
 
@@ -278,7 +280,7 @@ def compare_processors(options: list[str]) -> int:
     install_wheels()
     inputs = encode_inputs(options)
     ours = compute_all(inputs, tuned=False)
-    sources = (ROOT / top for top in ("sw", "sim", "extras/robots", "extras/legacy"))
+    sources = (ROOT / top for top in ("sw", "sim", "extras/robots"))
     folders = ":".join(map(str, (*sources, BUILD / "wheels")))
     paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(

@@ -11,7 +11,6 @@ TOPS = {
     "tmesh_hw": "hw",
     "tmesh_sim": "sim",
     "tmesh_robots": "extras/robots",
-    "tmesh_legacy": "extras/legacy",
     "tmesh_lab": "extras/lab",
 }
 

@@ -117,7 +117,7 @@ def test_pages_name_only_things_that_exist() -> None:
     for page, text in TEXTS.items():
         if page == "CHANGELOG.md":
             continue
-        for name in re.findall(r"`(tmesh(?:_hw|_sim|_lab|_robots|_legacy)?(?:\.\w+)+)`", text):
+        for name in re.findall(r"`(tmesh(?:_hw|_sim|_lab|_robots)?(?:\.\w+)+)`", text):
             missing += [] if exists(name) else [(page, name)]
         for path in re.findall(r"`((?:hw|sw|sim|extras|tests|docs|examples)/[\w./-]+)`", text):
             missing += [] if (ROOT / path).exists() else [(page, path)]
@@ -245,7 +245,7 @@ def test_a_boards_time_for_a_step_follows_from_its_routed_clock(design: str) -> 
 
 def test_the_readme_and_the_manual_use_only_the_front_door() -> None:
     manual = [page for page in TEXTS if Path(page).parent.as_posix() == "docs"]
-    assert not [page for page in ["README.md", *manual] if "open_device(" in TEXTS[page]]
+    assert not [page for page in ["README.md", *manual] if "open_core(" in TEXTS[page]]
 
 
 def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:

@@ -33,7 +33,6 @@ print(sources_digest())
     [
         ("gateware", "tmesh_robots/hw/relax/unit.py"),
         ("gateware", "tmesh_robots/relax/golden/relax.py"),
-        ("gateware", "tmesh_legacy/hw/__init__.py"),
         ("emitted kernels", "tmesh/core/compiler/loading.py"),
         ("emitted kernels", "tmesh/support/machine_code.py"),
         ("emitted kernels", "tmesh_robots/relax/tuned/rows.py"),

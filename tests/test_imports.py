@@ -3,6 +3,7 @@
 import ast
 import collections
 import importlib
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -57,7 +58,7 @@ LAYERS = (
 )
 
 #: The layer of each part of the application.
-ROBOTS = dict.fromkeys(("hw", "relax", "sim"), "core")
+ROBOTS = dict.fromkeys(("geometry", "hw", "relax", "sim", "units"), "core")
 ROBOTS |= {"poses": "node", "simulation": "simulation", "cli": "cli"}
 
 #: The only imports of a higher layer, each inside of a function.
@@ -66,10 +67,6 @@ UPWARDS = {
     ("tmesh.cli.protocols", "tmesh_lab"),
     ("tmesh.cli.run", "tmesh_lab"),
 }
-
-#: These export, check or measure older blocks beside the present ones. All other modules reach
-#: `legacy` by name, through the two tables `older`.
-REACH_LEGACY = {"tmesh_hw.asic.operands", "tmesh_sim.batches", "tmesh_lab.experiments.accuracy"}
 
 
 def is_within(module: str, *packages: str) -> bool:
@@ -102,13 +99,11 @@ def test_no_module_imports_itself_through_others(graph) -> None:
     assert [group for group in nx.strongly_connected_components(graph) if len(group) > 1] == []
 
 
-def test_a_layer_imports_only_those_below_it_and_legacy_is_a_leaf(graph) -> None:
-    live = [(name, other) for name, other in graph.edges if "legacy" not in name]
-    assert {name for name, other in live if "legacy" in other} == REACH_LEGACY
+def test_a_layer_imports_only_those_below_it(graph) -> None:
     upwards = {
         (name, other)
-        for name, other in live
-        if find_level(other) > find_level(name) and other != "tmesh" and "legacy" not in other
+        for name, other in graph.edges
+        if find_level(other) > find_level(name) and other != "tmesh"
         if not any(name == own and is_within(other, layer) for own, layer in UPWARDS)
     }
     assert upwards == set()
@@ -134,8 +129,8 @@ def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
 LAZY = [name for name, path in MODULES.items() if b"= load_on_demand(" in path.read_bytes()]
 
 
-def test_the_tables_to_the_application_and_legacy_are_lazy() -> None:
-    tables = {"tmesh.support.plugs", "tmesh.support.older", "tmesh_hw.plugs", "tmesh_hw.older"}
+def test_the_tables_to_the_application_are_lazy() -> None:
+    tables = {"tmesh.support.plugs", "tmesh_hw.plugs"}
     assert {"tmesh", *tables} <= set(LAZY)
 
 
@@ -168,7 +163,7 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
 
 
 def test_only_commands_reach_the_lab(graph) -> None:
-    """`tmesh measure` and `tmesh check` find theirs by name."""
+    """`tmesh measure` finds its own by name."""
     assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols", "tmesh.cli.run"}
 
 
@@ -180,7 +175,7 @@ def test_agents_import_no_device_network_clock_or_randomness() -> None:
     assert {pair for pair in imports if is_within(pair[1], *unwanted)} == set()
 
 
-#: The modules of the host, without legacy. The bridge to ROS 2 needs an extra.
+#: The modules of the host. The bridge to ROS 2 needs an extra.
 PRODUCT = [
     name
     for name in MODULES
@@ -188,7 +183,7 @@ PRODUCT = [
     if not is_within(name, "tmesh_robots.hw", "tmesh_robots.sim") and ".ros." not in name
 ]
 
-#: Programs, each with the layers that it must not load besides `legacy` and the lab.
+#: Programs, each with the layers that it must not load besides the lab.
 PROGRAMS = {
     "gossip": (
         """
@@ -201,7 +196,7 @@ assert main(["run", "gossip", "--json", "run.json", "--picture", "run.svg"]) == 
         """
 import numpy as np
 assert tmesh.find_frames([[0, 1], [1, 2], [0, 2]], [np.eye(3)] * 3).granted.all()
-tmesh.open_device("model").evolve_pairs(np.eye(4), [np.eye(2) / 2] * 2, [[0, 1]], 200)
+tmesh.open_core("model").evolve_pairs(np.eye(4), [np.eye(2) / 2] * 2, [[0, 1]], 200)
 """,
         ("robots", "consensus", "formats", "node", "simulation", "cli"),
     ),
@@ -263,48 +258,36 @@ def test_a_program_loads_only_the_layers_that_it_needs(name, tmp_path, monkeypat
     assert done.returncode == 0, done.stderr
     unwanted = [
         "tmesh_lab",
-        "tmesh_legacy",
         *(name_package(layer) for layer in layers),
     ]
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
     assert loaded == set()
 
 
-@pytest.mark.slow
-def test_importing_legacy_changes_no_class_or_function_of_the_product() -> None:
-    gateware = "tmesh_legacy.hw", "tmesh_legacy.sim"
-    legacy = [name for name in MODULES if is_within(name, "tmesh_legacy")]
-    legacy = [name for name in legacy if not is_within(name, *gateware)]
-    program = f"""
-import importlib, inspect
-def list_members():
-    modules = [vars(importlib.import_module(name)) for name in {PRODUCT}]
-    classes = [vars(each) for names in modules for each in names.values() if inspect.isclass(each)]
-    spaces = [*modules, *(names for names in classes if "tmesh" in names.get("__module__", ""))]
-    return [[each for each in names.values() if inspect.isroutine(each)] for names in spaces]
-before = list_members()
-for name in {legacy}:
-    importlib.import_module(name)
-assert list_members() == before
-"""
-    subprocess.run([sys.executable, "-c", program], check=True)
-
-
-def test_public_classes_outside_legacy_have_distinct_names() -> None:
+def test_public_classes_have_distinct_names() -> None:
     """The classes of ROS messages bear the names that ROS gives them."""
-    exempt = "tmesh_legacy", "tmesh_robots.poses.ros.messages"
+    exempt = "tmesh_robots.poses.ros.messages"
     homes = collections.defaultdict(set)
     for name, path in MODULES.items():
         for node in ast.parse(path.read_text(encoding="utf-8")).body:
             if (
                 isinstance(node, ast.ClassDef)
                 and node.name[0] != "_"
-                and not is_within(name, *exempt)
+                and not is_within(name, exempt)
             ):
                 homes[node.name].add(name)
     shared = {name: modules for name, modules in homes.items() if len(modules) > 1}
     # Amaranth writes the name of the frames' enumeration into each circuit, and so into its digest.
     assert shared == {"Kind": {"tmesh.core.isa.frames", "tmesh.fusion.kind"}}
+
+
+def test_no_two_classes_differ_only_by_core_engine_or_device() -> None:
+    stems = collections.defaultdict(set)
+    for path in MODULES.values():
+        for name in re.findall(r"(?m)^class (\w+)", path.read_text(encoding="utf-8")):
+            if (stem := re.sub("Core|Engine|Device", "*", name)) != name:
+                stems[stem].add(name)
+    assert [names for names in stems.values() if len(names) > 1] == []
 
 
 HEAVY = "numba networkx pydantic cryptography nacl matplotlib scipy amaranth"

@@ -81,7 +81,7 @@ import os, sys, serial
 del os.fork, os.register_at_fork
 sys.modules.update(fcntl=None, pwd=None, resource=None)
 import numpy, tmesh, tmesh.core.devices.link
-device = tmesh.open_device("model", "ecpix5-tensor")
+device = tmesh.open_core("model", "ecpix5-tensor")
 device.evolve_pairs(numpy.eye(4), [numpy.eye(2) / 2] * 2, [(0, 1)])
 """
     subprocess.run([sys.executable, "-c", program], check=True)

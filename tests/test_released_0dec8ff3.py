@@ -164,7 +164,7 @@ def test_a_plan_keeps_its_bits_and_follows_overwritten_rotations(name):
     with np.load("sweeps.npz") as archive:
         stored = dict(archive)
     links = ColouredLinks(stored["pairs"], stored["rotations"], stored["colours"])
-    with tmesh.open_device(name, SMALL_ENGINE) as device:
+    with tmesh.open_core(name, SMALL_ENGINE) as device:
         plan = device.plan_sweeps(5, links)
         first = device.run_plan(plan, stored["qubits"], stored["couplings"])
         links.rotations[:] = links.rotations[::-1]

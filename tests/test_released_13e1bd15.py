@@ -111,7 +111,7 @@ def test_released_scenarios_give_their_released_results(file: str) -> None:
 
 def collapse_stored(name: str) -> Any:
     reports = dict(enumerate(map(bytes.fromhex, REPORTS[name])))
-    with tmesh.open_device("model") as device:
+    with tmesh.open_core("model") as device:
         return describe_value(collapse(reports, len(reports), 1, device).verdict)
 
 

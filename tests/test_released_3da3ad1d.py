@@ -26,13 +26,10 @@ from tests.compat.checks.records import (
     read_record,
 )
 from tests.compat.checks.values import check_run_certificates, check_verified_frames, map_teams
-from tests.sw.modelled_board import ModelledBoard
 from tests.waiting import run_patiently
 from tmesh.consensus.finality import Certificate
 from tmesh.core.config import core_config
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.isa import packets
-from tmesh.core.tensor.commands import split_argument
 from tmesh.core.tensor.golden import instructions, sized_jacobi
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.node.members import Swarm
@@ -115,15 +112,18 @@ def check_request(device, released):
         for name, *arguments in released["program"]
     ]
     arrays = (np.array(released[key]) for key in ("qubits", "rotations", "links"))
-    fallbacks = device.fallbacks.total()
-    reply = device.run_request(instructions.LoopRequest(*arrays, program))
+    try:
+        reply = device.run_request(instructions.LoopRequest(*arrays, program))
+    except tmesh.NotSupported:
+        assert released["may fall back"]
+        assert device.connection
+        return
     assert released["reply"] == {
         "qubits": hash_values(reply.qubits),
         "residuals": hash_values(reply.residuals),
         "steps": reply.steps,
         "saturations": reply.saturations,
     }
-    assert released["may fall back"] or device.fallbacks.total() == fallbacks
 
 
 # Results that stay
@@ -142,7 +142,7 @@ def test_frames_keep_their_bits(name):
 @pytest.mark.long_cases(device_name=["verilator"])
 @pytest.mark.parametrize("device_name", ["model", "verilator"])
 def test_a_nodes_collapse_and_released_requests_keep_their_bits(device_name):
-    with tmesh.open_device(device_name, SMALL_ENGINE) as device:
+    with tmesh.open_core(device_name, SMALL_ENGINE) as device:
         for name in EXPECTED["on engines"]:
             mesh = read_meshes()[name]
             reports = {i: encode_evidence(own, i) for i, own in enumerate(mesh.list_evidence())}
@@ -150,30 +150,6 @@ def test_a_nodes_collapse_and_released_requests_keep_their_bits(device_name):
             assert fused.verdict.digest.hex()[:16] == PINS[name]["fuse 5"][0]
         for request in REQUESTS.values():
             check_request(device, request)
-
-
-def test_a_board_with_the_released_bitstream_gets_only_its_own_commands(monkeypatch):
-    released = PACKETS["ecpix5-tensor"]
-    execute = EngineModel.execute
-    received = set()
-
-    def answer_as_released(engine, packet):
-        (header,) = np.frombuffer(packet.tobytes(), packets.HEADER, count=1)
-        _, options, _ = split_argument(int(header["argument"]))
-        received.add((str(header["command"]), options))
-        reply = execute(engine, packet)
-        if header["command"] == released["IDENTIFY"]:
-            identity = to_words(released["identity"][header["argument"]], released["link"])
-            reply.flat[1:] = identity.flat[1:]  # the first integer echoes the tag
-        return reply
-
-    monkeypatch.setattr(EngineModel, "execute", answer_as_released)
-    with ModelledBoard("ecpix5-tensor") as board, tmesh.open_device(board.device) as device:
-        assert device.info.digest == released["build"]
-        assert device.has_loop
-        check_request(device, REQUESTS["each instruction"])
-    for command, options in received:
-        assert not options & ~released["options"][command]
 
 
 @pytest.mark.long_cases(size=range(4, 9))

@@ -76,7 +76,7 @@ def test_arrays_of_links_keep_their_frames_flags_and_reasons(call):
         case "weights":
             result = tmesh.find_frames(pairs, links, read_mesh(name, "weights"), 12)
         case "small engine":
-            with tmesh.open_device("model", SMALL_ENGINE) as device:
+            with tmesh.open_core("model", SMALL_ENGINE) as device:
                 result = tmesh.find_frames(pairs, links, device=device)
     check_arrays(name, result, EXPECTED["find_frames"][call])
 

@@ -29,10 +29,10 @@ from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
+from tmesh.core.devices import attach_core
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.connection import Connection
 from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.engine import device_info
 from tmesh.core.isa import packets
 from tmesh.core.tensor.commands import split_argument
 from tmesh.core.tensor.golden import parallel_jacobi, sized_jacobi
@@ -60,7 +60,7 @@ def release(tmp_path, monkeypatch):
 
 @pytest.fixture(scope="module")
 def model():
-    with tmesh.open_device("model", SMALL_ENGINE) as device:
+    with tmesh.open_core("model", SMALL_ENGINE) as device:
         yield device
 
 
@@ -107,7 +107,7 @@ def describe_value(value):
     return dataclasses.asdict(value.result) | fields
 
 
-class ReleasedBoard(EngineDevice):
+class ReleasedBoard(Connection):
     """The engine's model under a stored identity. A command that the release lacks fails."""
 
     name = "released"
@@ -115,12 +115,11 @@ class ReleasedBoard(EngineDevice):
     def __init__(self, config, released):
         super().__init__(config)
         self._engine, self._released = EngineModel(self.config), released
-        self._client = EngineClient(self.config, 1, self._exchange)
-        self._client.identify(int(released["build"], 16))
+        self.client = EngineClient(self.config, self._exchange)
+        self.client.identify(int(released["build"], 16))
 
-    @property
-    def info(self):
-        return device_info(self.name, self.config, None, self._released["build"])
+    def close(self):
+        pass
 
     def _exchange(self, words, last, answers):
         sent = np.split(words, np.flatnonzero(last) + 1)[:-1]
@@ -176,7 +175,7 @@ def test_a_refused_call_is_still_refused(call, model):
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ENGINES)
 def test_votes_and_calls_keep_their_bits_on_a_verilated_engine(config):
-    with tmesh.open_device("verilator", config) as device:
+    with tmesh.open_core("verilator", config) as device:
         for name in EXPECTED["votes on engines"]:
             assert not any(check_vote(device, name).host_operations.values())
         for name in EXPECTED["calls on engines"]:
@@ -185,22 +184,16 @@ def test_votes_and_calls_keep_their_bits_on_a_verilated_engine(config):
 
 @pytest.mark.parametrize("config", ENGINES)
 def test_a_board_with_the_released_bitstream_computes_on_the_chip(config):
-    with ReleasedBoard(config, PACKETS[config]) as device:
-        assert device.has_tiles
+    with attach_core(ReleasedBoard(config, PACKETS[config])) as device:
         for name in EXPECTED["votes on engines"]:
             assert not any(check_vote(device, name).host_operations.values())
         for name in JOINT_CALLS:
             check_call(device, name)
-        assert not device.fallbacks.total()
 
 
-def test_the_host_computes_the_joint_states_of_a_board_without_tiles():
-    with ReleasedBoard(SMALL_ENGINE, EXPECTED["engine without tiles"]) as device:
-        assert not device.has_tiles
-        for name in JOINT_CALLS:
-            check_call(device, name)
-        check_vote(device, EXPECTED["pickled"])
-        assert device.fallbacks.total()
+def test_the_released_bitstream_without_tiles_is_retired():
+    with pytest.raises(tmesh.NotSupported, match="the bitstream is retired"):
+        ReleasedBoard(SMALL_ENGINE, EXPECTED["engine without tiles"])
 
 
 @pytest.mark.parametrize("words", EXPECTED["solvers"])
@@ -257,7 +250,7 @@ def test_released_packets_keep_their_replies(config):
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ENGINES)
 def test_a_verilated_engine_gives_the_released_replies(config):
-    with tmesh.open_device("verilator", config) as device:
+    with tmesh.open_core("verilator", config) as device:
         for command, packet, reply in PACKETS[config]["packets"]:
             words = to_words(packet, PACKETS[config]["link"])
             is_last = np.arange(len(words)) == len(words) - 1

@@ -91,7 +91,8 @@ def test_released_configurations_keep_their_capacity(name: str) -> None:
 
 @pytest.mark.parametrize("file", EXPECTED["relax"])
 def test_relax_keeps_its_bits_with_any_number_of_lanes(file: str) -> None:
-    for config in (None, tmesh.CoreConfig(**EXPECTED["own config"])):
+    own = {key: size for key, size in EXPECTED["own config"].items() if key.startswith("relax")}
+    for config in (None, tmesh.CoreConfig(**own)):
         check_relax(file, config)
 
 

@@ -37,6 +37,7 @@ from tests.compat.checks.nodes import (
 from tests.compat.checks.records import RELEASED, enter_release, read_record, select
 from tests.waiting import run_patiently
 from tmesh.formats import read_evidence
+from tmesh_robots.units import find_units
 
 RECORD = RELEASED / "b462a5ac"
 (EXPECTED,) = read_record(RECORD, "expected")
@@ -131,8 +132,8 @@ def test_released_calls_keep_their_bits(kind: str) -> None:
 def test_aligned_points_keep_their_bits(released: Any) -> None:
     points, call = json.loads(Path("evidence/points.json").read_bytes()), released["call"]
     weights = points["weights"] if call["weighted"] else None
-    with tmesh.open_device("model", call["config"]) as device:
-        fit = device.align_points(points["a"], points["b"], weights)
+    with tmesh.open_core("model", "ecpix5-map") as device:
+        fit = find_units(device).align_points(points["a"], points["b"], weights)
     arrays = {"transform": fit.transform.as_matrix()[:, :3], "rms": fit.rms, "gap": fit.gap}
     bits = {name: " ".join(map(float.hex, array.flat)) for name, array in arrays.items()}
     assert bits == released["bits"]

@@ -59,7 +59,7 @@ def test_released_tables_keep_their_findings_and_bits(arguments: str) -> None:
 def test_released_calls_keep_their_bits(kind: str) -> None:
     evidence = read_evidence(Path(f"evidence/{kind}.csv")).evidence
     digests = EXPECTED["digests"][kind]
-    for config in None, *digests:  # `default` rounded attitudes in a retired way
+    for config in None, "default", "ecpix5-map":  # `default` once rounded attitudes otherwise
         assert tmesh.fuse(evidence, config=config).verdict.digest.hex() == digests["ecpix5"]
 
 

@@ -1,4 +1,4 @@
-"""The tensor core and its protocol run in a copy without the application and legacy."""
+"""The tensor core and its protocol run in a copy without the application."""
 
 import os
 import re
@@ -55,7 +55,7 @@ def run_make(trunk, *words):
 
 
 @pytest.mark.slow
-def test_make_run_glues_the_teams_without_an_older_design(trunk):
+def test_make_run_glues_the_teams(trunk):
     done = run_make(trunk, "run")
     assert done.returncode == 0, done.stderr
     assert "the verdict commit" in done.stdout
@@ -65,7 +65,6 @@ def test_make_run_glues_the_teams_without_an_older_design(trunk):
         (trunk / "build/teams.txt").read_text("utf-8").split()
     )
     assert "merged its blocks to the same digest" in " ".join(done.stdout.split())
-    assert "older" not in done.stderr
 
 
 @pytest.mark.slow
@@ -100,7 +99,6 @@ asyncio.run(decide())
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, cwd=trunk, env=build_environment(trunk), capture_output=True)
     assert done.stdout.split()[-1:] == [b"east"], done.stderr.decode()
-    assert b"older" not in done.stderr
 
 
 @pytest.mark.slow
@@ -120,6 +118,6 @@ def test_the_names_in_scenarios_are_those_of_the_applications_tables():
 
 def test_the_architecture_names_the_owner_of_each_folder_outside_the_trunk():
     page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    lists = re.findall(r"(?m)^- \*\*(application|legacy)\*\*: (.+)", page)
+    lists = re.findall(r"(?m)^- \*\*(application)\*\*: (.+)", page)
     stated = {path: owner for owner, paths in lists for path in re.findall(r"`([^`]+)`", paths)}
     assert stated == {locate_package(name).as_posix(): owner for name, owner in OWNERS.items()}

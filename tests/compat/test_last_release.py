@@ -10,7 +10,7 @@ from tests.compat.beside.losses import judge_outputs, list_missing
 from tests.compat.beside.mesh_programs import list_frames, run_programs
 from tests.compat.beside.meshes import draw_mesh
 from tests.compat.beside.missions import draw_mission
-from tmesh.core.devices import open_device
+from tmesh.core.devices import open_core
 
 
 @pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
@@ -25,7 +25,7 @@ def test_a_few_missions_keep_the_right_results_of_the_last_release():
 )
 def test_the_radio_relay_beats_the_one_without_quick_turns(case, speedup):
     """The times are simulated. Each run also checks that all honest agents hold one value."""
-    with open_device("model", relay.CONFIG) as device:
+    with open_core("model", relay.CONFIG) as device:
         before, now = relay.compare_relays(20, range(2), case, device)
     assert now[0] * speedup < before[0]
 

@@ -325,23 +325,16 @@ def list_imports(source):
             yield node.module
 
 
-def test_examples_import_existing_modules_and_nothing_of_legacy():
+def test_examples_import_existing_modules():
     sources = {path: path.read_text(encoding="utf-8") for path in SOURCES}
     sources[EXAMPLES / "robots/plot_poses.ipynb"] = "\n".join(
         "".join(cell["source"]) for cell in CELLS
     )
-    for file, source in sources.items():
+    for source in sources.values():
         for module in (module for module in list_imports(source) if module.startswith("tmesh")):
             top = TOPS[module.partition(".")[0]]
             path = ROOT.joinpath(top, *module.split("."))
             assert (path / "__init__.py").exists() or path.with_suffix(".py").exists(), module
-            assert "legacy" not in module, (file, module)
-
-
-def test_the_examples_of_the_core_and_the_protocol_open_no_older_device():
-    present = [path for path in SOURCES if path.parent.name in ("core", "protocol")]
-    assert present
-    assert not [path for path in present if "open_device" in path.read_text(encoding="utf-8")]
 
 
 @pytest.mark.parametrize("name", ["protocol/drones.toml", "protocol/triangle.toml"])

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.spatial.transform import Rotation
 
-from tmesh import Attitude, Direction, Frames, InvalidInput, Point, Transaction, open_device
+from tmesh import Attitude, Direction, Frames, InvalidInput, Point, Transaction, open_core
 from tmesh.fusion import Value, check_report, collapse, early_value, encode_evidence
 
 #: `make fuzz` sets the number of inputs, and a seed.
@@ -60,7 +60,7 @@ def test_a_report_is_a_witness_exactly_if_it_passes_the_check(report: bytes) -> 
     with contextlib.suppress(InvalidInput):
         check_report(report, 0, AGENTS)
         witnesses = int(report != b"")
-    fused = collapse({0: report}, AGENTS, FAULTS, open_device("model"))
+    fused = collapse({0: report}, AGENTS, FAULTS, open_core("model"))
     assert fused.witnesses == witnesses
     assert Value.decode(fused.verdict.encoded) == fused.verdict
     assert early_value(dict.fromkeys(range(AGENTS), report), AGENTS, FAULTS) is None or witnesses

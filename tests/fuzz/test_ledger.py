@@ -5,7 +5,7 @@ import contextlib
 import cbor2
 import pytest
 
-from tests.sw.consensus.sections.harness import open_device
+from tests.sw.consensus.sections.harness import open_core
 from tests.sw.payments import formats
 from tests.sw.payments.bench import (
     ALICE,
@@ -125,7 +125,7 @@ def test_a_report_that_decodes_is_canonical_and_fuses(samples):
     def fuse(report):
         kind, decoded = decode_report(report, 0, 4)
         if kind.name.startswith("block"):
-            device = open_device("model", "ecpix5-tensor")
+            device = open_core("model", "ecpix5-tensor")
             with forbid_refusal():
                 assert encode_evidence(decoded.reading, 0) == report
                 assert collapse(dict.fromkeys(range(4), report), 4, 1, device).backed

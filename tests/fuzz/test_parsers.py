@@ -131,7 +131,7 @@ def replied(data: bytes) -> object:
         padded = np.frombuffer(data.ljust(8 * answers, b"\0")[: 8 * answers], dtype="<u4")
         return padded.reshape(answers, 2)
 
-    return EngineClient(CONFIGS["default"], 12, exchange).observe(np.array([0, 1]))
+    return EngineClient(CONFIGS["ecpix5-tensor"], exchange).recognise()
 
 
 def read_rounds_record(record: bytes) -> object:

@@ -21,7 +21,7 @@ from extras.robots.tests.poses.trails.messages.test_formats import (
     write_value,
 )
 from tests.fuzz.test_fusion import damage_bytes
-from tmesh import InvalidInput, Trail, open_device
+from tmesh import InvalidInput, Trail, open_core
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
 from tmesh.fusion.reports import decode_report
@@ -71,7 +71,7 @@ def test_a_report_that_decodes_is_canonical(encoded: bytes) -> None:
 @given(damage_bytes(REPORTS))
 def test_a_damaged_report_among_good_ones_gives_a_readable_value(encoded: bytes) -> None:
     reports = dict(enumerate([encoded, *SWARM[1:]]))
-    verdict = collapse(reports, len(SWARM), 1, open_device("model")).verdict
+    verdict = collapse(reports, len(SWARM), 1, open_core("model")).verdict
     assert Value.decode(verdict.encoded).answer == verdict.answer
 
 
@@ -103,7 +103,7 @@ def record_ticks(is_anchored: bool) -> tuple[Checkpoint, list[dict[int, bytes]]]
                 trail.add_range(second, name, np.linalg.norm(truth - point))
         if second in (29, 35, 41):
             ticks.append({agent: encode_evidence(own, agent) for agent, own in enumerate(trails)})
-    first = collapse(ticks[0], 5, 1, open_device("model"), checkpoint=b"")
+    first = collapse(ticks[0], 5, 1, open_core("model"), checkpoint=b"")
     return decode_checkpoint(first.checkpoint), ticks[1:]
 
 
@@ -139,7 +139,7 @@ def test_ticks_from_any_checkpoint_that_decodes_give_values_without_a_warning(
     original, ticks = record_ticks(is_anchored)
     checkpoint = distort_checkpoint(original, np.random.default_rng(seed))
     for reports in ticks:
-        fused = collapse(reports, 5, faults, open_device("model"), checkpoint=checkpoint)
+        fused = collapse(reports, 5, faults, open_core("model"), checkpoint=checkpoint)
         assert Value.decode(fused.verdict.encoded).answer == fused.verdict.answer
         checkpoint = fused.checkpoint
 

@@ -30,7 +30,6 @@ BUILD = ROOT / "build" / "mutants"
 SOURCES = (
     ROOT / "sw/tmesh",
     ROOT / "extras/robots/tmesh_robots",
-    ROOT / "extras/legacy/tmesh_legacy",
 )
 
 #: A text in a line of Python.
@@ -82,7 +81,7 @@ PACKAGES = {
         (
             "tests/hw/blocks/test_blocks.py",
             "extras/robots/tests/relax/test_golden.py",
-            "tests/sw/core/geometry/test_golden.py",
+            "extras/robots/tests/geometry/test_golden.py",
             *(
                 f"tests/sw/core/tensor/test_{name}.py"
                 for name in ("jacobi", "limits", "real_jacobi", "sweeps")
@@ -132,11 +131,6 @@ PACKAGES = {
             "tmesh/node/storage/*",
             "tmesh/node/testnet.py",
         ),
-    ),
-    "resident": Package(
-        "tmesh_legacy/resident/*",
-        ("extras/legacy/tests/sw/resident",),
-        skipped=("verilat", "netlist", "model_and_core"),
     ),
 }
 
@@ -230,8 +224,7 @@ def _stage(name: str) -> Path:
         shutil.copytree(source, stage / source.name, ignore=without)
     for folder in ROOT / "docs", ROOT / "tests", *ROOT.glob("extras/*/tests"):
         shutil.copytree(folder, stage / folder.relative_to(ROOT), ignore=without)
-    too_slow = "long" if "legacy" in package.files else "slow"  # all tests of legacy are slow
-    selection = [*package.tests, "-m", f"not {too_slow}"]
+    selection = [*package.tests, "-m", "not slow"]
     if package.skipped:
         selection += ["-k", f"not ({' or '.join(package.skipped)})"]
     settings = {

@@ -25,7 +25,7 @@ class Anything(wiring.Component):
     """A block, or an engine, that does anything at any time."""
 
     def __init__(self, shape: Any) -> None:
-        self.config, self.digest = CoreConfig(lanes=1, gossip_lanes=1, link=32, cordics=0), 0
+        self.config, self.digest = CoreConfig(link=32), 0
         super().__init__({"i": In(stream.Signature(shape)), "o": Out(stream.Signature(shape))})
 
     def elaborate(self, platform: Any) -> Module:

@@ -3,6 +3,7 @@
 It follows the rules of docs/formats/link.md for a network that loses nothing, and fails on demand.
 """
 
+import itertools
 import socket
 import threading
 import time
@@ -20,6 +21,14 @@ from tmesh.core.link.serial_port import MOMENT
 from tmesh.core.link.udp import DatagramLink, decode_datagram, encode_datagrams
 
 ROOM = 2048
+
+#: The three replies to IDENTIFY of earlier releases' bitstreams: four words, and `relax`.
+RETIRED_IDENTITIES = {
+    "ecpix5": [[2, 0x10010, 0, 64, 0], [0, 16, 1024, 8192, 0], [0, 0, 0, 0, 0]],
+    "resident states": [[2, 16, 3, 64, 0], [4098, 16, 0, 0, 0], [0, 0, 0, 0, 0]],
+    "no tiles": [[2, 0x30010, 0, 64, 0], [0, 16, 0, 0, 0], [0, 0, 0, 0, 0x3EBE202]],
+    "no seed": [[2, 0x20010, 0, 64, 0x2000008], [0, 16, 0, 0, 0x38000C00], [0, 0, 0, 0, 0]],
+}
 
 
 class ModelledBoard:
@@ -136,5 +145,18 @@ def flip_bit(target, integer=6):
     def fault(command, reply):
         if command == target:
             reply[integer] ^= 1
+
+    return fault
+
+
+def pose_as_retired(bitstream):
+    """Return a fault that answers IDENTIFY like one of `RETIRED_IDENTITIES`."""
+    parts = itertools.cycle(RETIRED_IDENTITIES[bitstream])
+
+    def fault(command, reply):
+        if command == Command.IDENTIFY:
+            fields = reply[:6].view(Command.IDENTIFY.spec.reply)
+            *words, fields["relax"] = next(parts)
+            fields["identity"] = words
 
     return fault

@@ -30,7 +30,7 @@ from tmesh.support.files import cache_folder
 
 LAST_RELEASE = "c0e38198"
 
-#: The folders with the packages that the programs use. Releases up to 0.12.0 have only the first.
+#: The folders with the packages that a release may have. Releases up to 0.12.0 have only the first.
 HOST_FOLDERS = "sw", "extras/robots", "extras/legacy"
 
 #: Further false suspects fail only if chance would give so many less often than this.

@@ -13,7 +13,7 @@ import types
 import numpy as np
 
 from tests.compat.beside.compare import ROOT
-from tmesh.core.devices import open_device
+from tmesh.core.devices import open_core
 from tmesh.support.garbage import collect_seldom
 from tmesh_lab.experiments.relay_runs import HEALTHY, RadioCase, build_world, run_case
 from tmesh_lab.experiments.team_radio import CONFIG
@@ -73,7 +73,7 @@ def compare_relays(agents, seeds, name, device):
 def main(agents, first, count, *names):
     seeds = range(int(first), int(first) + int(count))
     print("case: seconds of the last agent, of the median agent, and kB; release -> now")
-    with open_device("model", CONFIG) as device, collect_seldom():
+    with open_core("model", CONFIG) as device, collect_seldom():
         for name in names or CASES:
             before, now = compare_relays(int(agents), seeds, name, device)
             cells = (f"{a:.3f} -> {b:.3f} ({a / b:.2f})" for a, b in zip(before, now, strict=True))

@@ -8,6 +8,7 @@ import tmesh
 from tests.compat.checks.records import hash_values
 from tmesh_robots.relax import commands as operands
 from tmesh_robots.relax.golden.relax import relax
+from tmesh_robots.units import find_units
 
 SMALL_ENGINE = "ulx3s-25f-tensor"
 
@@ -16,7 +17,7 @@ MATRIX_SCALE = 2**20
 
 
 def check_capacity(config: str, released: dict[str, int]) -> None:
-    with tmesh.open_device("model", config) as device:
+    with tmesh.open_core("model", config) as device:
         for key, capacity in released.items():
             assert getattr(device.config, key) >= capacity
 
@@ -41,8 +42,8 @@ def check_relax(file: str, config: tmesh.CoreConfig | None = None) -> None:
     """Run stored operands on the golden model and on `model`, and compare the results' bits."""
     call, stored = read_relax(file)
     *arguments, noisy, seed, exempt = call[:7]
-    with tmesh.open_device("model", config) as device:
-        fast = device.run_relax(*arguments, noisy=noisy, seed=seed, exempt=exempt)
+    with tmesh.open_core("model", config) as device:
+        fast = find_units(device).run_relax(*arguments, noisy=noisy, seed=seed, exempt=exempt)
     for reply in (relax(*arguments, noisy & ~exempt, seed), fast):
         check_relax_reply(reply, stored)
 

@@ -93,7 +93,7 @@ def check_levels(value: TrailMap, truth: Any) -> tuple[Any, Any]:
 
 def collapse_reports(stored: list[str], checkpoint: bytes | None) -> tmesh.Fused:
     reports = dict(enumerate(map(bytes.fromhex, stored)))
-    with tmesh.open_device("model") as device:
+    with tmesh.open_core("model") as device:
         return collapse(reports, len(reports), 1, device, checkpoint=checkpoint)
 
 

@@ -98,7 +98,7 @@ def test_a_missing_compiler_is_one_line_with_its_remedy(
 
 @pytest.mark.parametrize("device", [*DEVICES, "serial:/dev/ttyUSB0"])
 def test_a_scenario_has_any_device(device: str) -> None:
-    """All that `open_device` has."""
+    """All that `open_core` has."""
     assert Scenario(device=device).device == device
 
 

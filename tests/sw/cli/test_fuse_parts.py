@@ -78,7 +78,7 @@ def read_yaws(result: dict) -> np.ndarray:
     return -frames.as_rotvec(degrees=True)[:, 2]
 
 
-@pytest.mark.parametrize("options", [[], ["--trust-odometry"], ["--config", "ecpix5"]])
+@pytest.mark.parametrize("options", [[], ["--trust-odometry"], ["--config", "ecpix5-map"]])
 def test_each_clique_is_a_part_with_right_local_frames(options, capsys):
     result = fuse([HEADER, *state_both_ends(MESH)], "--resilience=1", *options)
     parts = {str(agent): part for part, clique in enumerate(CLIQUES) for agent in clique}

@@ -1,37 +1,57 @@
-"""`tmesh verilog` exports the tensor engine by default, and names an older one."""
+"""`tmesh verilog` and `tmesh board` choose a tensor engine by default."""
 
+import os
+import subprocess
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from tests.sources import ROOT
 from tmesh.cli import main
 from tmesh_hw.ip import package
 
 
 @pytest.mark.parametrize(
-    ("options", "config", "hints"),
-    [
-        ([], "ecpix5-tensor", 0),
-        (["--config", "default"], "default", 1),
-        (["--config", "narrow"], "narrow", 1),
-        (["--config", "ulx3s-25f-tensor"], "ulx3s-25f-tensor", 0),
-    ],
+    ("options", "config"),
+    [([], "ulx3s-25f-tensor"), (["--config", "ecpix5-tensor"], "ecpix5-tensor")],
 )
-def test_only_the_export_of_an_older_engine_points_to_the_tensor_engine(
-    options: list[str],
-    config: str,
-    hints: int,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-) -> None:
-    """The hint goes to standard error, since scripts read the paths from standard output."""
+def test_an_export_prints_only_its_paths(options, config, tmp_path, monkeypatch, capsys):
     # A real export is slow, and tests/hw/ip checks the exports.
     monkeypatch.setattr(package, "write", lambda chosen, folder, _, part: [folder / f"{chosen}.v"])
     assert main(["verilog", "--folder", str(tmp_path), *options]) == 0
-    printed = capsys.readouterr()
-    assert printed.out == f"{tmp_path / config}.v\n"
-    assert ["--config ecpix5-tensor" in line for line in printed.err.splitlines()] == [True] * hints
+    assert capsys.readouterr() == (f"{tmp_path / config}.v\n", "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "simulator", "config"),
+    [
+        ([], "board.SimulatedBoard", "ulx3s-25f-tensor"),
+        (["--ethernet"], "ethernet_board.SimulatedEthernetBoard", "ecpix5-tensor"),
+    ],
+)
+def test_a_board_has_its_links_tensor_engine(options, simulator, config, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("signal.signal", Mock())
+    monkeypatch.setattr(f"tmesh_sim.{simulator}", board := Mock())
+    assert main(["board", *options, "--trace", "it.vcd"]) == 0
+    assert (board.call_args.args[0], board.call_args.args[-1]) == (config, Path("it.vcd"))
+
+
+@pytest.mark.parametrize(
+    ("variable", "arguments"),
+    [
+        ("", "verilog"),
+        ("CONFIG=ecpix5-tensor", "verilog --config ecpix5-tensor"),
+        ("BLOCK=tensor-mac", "verilog tensor-mac"),
+    ],
+)
+def test_make_verilog_leaves_the_default_to_the_command(variable, arguments):
+    words = ["make", "verilog", *variable.split(), "-s", "--old-file=.venv/.run", "TMESH=echo"]
+    environment = {"PATH": os.environ["PATH"]}  # an outer make would pass its variables on
+    done = subprocess.run(words, cwd=ROOT, env=environment, capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == (f"{arguments}\n", "")
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,7 @@
 """Configurations: every legal one answers everything, and each field is checked."""
 
 import dataclasses
-import itertools
 import math
-import pickle
 from typing import Any
 
 import numpy as np
@@ -11,15 +9,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.config import CONFIGS, CoreConfig, core_config
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
 from tmesh_hw.digest import build_digest
 
 FIELDS = {field.name: field.type for field in dataclasses.fields(CoreConfig)}
 INTEGERS = [name for name, kind in FIELDS.items() if kind is int]
-LANES = [pair for pair in itertools.product((0, 1, 2, 4, 8, 16), range(4)) if any(pair)]
 TRUTHS = [name for name, kind in FIELDS.items() if kind is bool]
 
 
@@ -27,38 +23,12 @@ TRUTHS = [name for name, kind in FIELDS.items() if kind is bool]
 def configurations(draw: st.DrawFn) -> CoreConfig:
     """Any legal one."""
     clock = draw(st.floats(min_value=1e-3, max_value=1e12))
-    agents, operators = draw(st.integers(2, 1 << 18)), draw(st.integers(1, 1024))
-    eigenvectors = draw(st.booleans())
-    if draw(st.integers(0, 7)) == 0:
-        return CoreConfig(
-            f=14,
-            lanes=0,
-            gossip_lanes=1,
-            agents=min(agents, 1 << 13),
-            operators=min(operators, 16),
-            rounds=draw(st.integers(1, 16)),
-            link=32,
-            cordics=0,
-            iterative=draw(st.booleans()),
-            eigenvectors=eigenvectors,
-            microcoded=True,
-            clock_hz=clock,
-        )
-    lanes, gossip_lanes = draw(st.sampled_from(LANES))
-    cordics = draw(st.sampled_from((0, 1, 2, 4, 8))) if lanes else 0
-    return CoreConfig(
-        f=draw(st.integers(8, 16)),
-        lanes=lanes,
-        gossip_lanes=gossip_lanes,
-        agents=agents,
-        operators=operators,
-        rounds=draw(st.integers(0, 16)),
-        link=draw(st.sampled_from((32, 64, 128))),
-        cordics=cordics,
-        iterative=draw(st.booleans()) if cordics <= 1 else False,
-        eigenvectors=eigenvectors,
-        clock_hz=clock,
-    )
+    named = draw(st.sampled_from(list(CONFIGS.values())))
+    if named.tensor_interval:
+        states, links = (1 << draw(st.integers(2, 14)) for _ in range(2))
+        return dataclasses.replace(named, clock_hz=clock, tensor_states=states, tensor_links=links)
+    f, link = draw(st.integers(14, 16)), draw(st.sampled_from((32, 64, 128)))
+    return dataclasses.replace(named, clock_hz=clock, f=f, link=link)
 
 
 @given(configurations())
@@ -68,9 +38,6 @@ def test_every_legal_configuration_answers_every_property(config: CoreConfig) ->
     for name, member in vars(CoreConfig).items():
         if isinstance(member, property):
             getattr(config, name)
-    assert config.capacity == (config.agents if config.gossip_lanes else 0)
-    assert config.rows * config.gossip_lanes >= config.capacity
-    assert (config.rows == 0) == (config.gossip_lanes == 0)
     assert config.q == Q(2, config.f)
     for operation in Opcode:
         assert isinstance(operation.available(config), bool)
@@ -118,23 +85,18 @@ def test_a_clock_that_does_not_tick_is_refused(value: Any) -> None:
         CoreConfig(clock_hz=value)
 
 
-@pytest.mark.parametrize("name", [name for name, config in CONFIGS.items() if config.gossip_lanes])
-def test_the_model_has_room_for_every_agent(name: str) -> None:
-    config = CONFIGS[name]
-    assert EngineModel(config, 0).states.shape == (config.rows, config.gossip_lanes, 3)
+def test_a_tensor_engine_of_arithmetic_4_is_the_same_circuit() -> None:
+    named = CONFIGS["ecpix5-tensor"]
+    assert dataclasses.replace(named, arithmetic=4) == named
 
 
-def test_only_the_field_matrix_engine_gives_a_bare_core_an_engine() -> None:
-    bare = dataclasses.replace(CONFIGS["narrow"], rounds=0)
-    engine = dataclasses.replace(bare, matrix_engine=True)
-    assert (bare.has_engine, engine.has_engine) == (False, True)
-    assert repr(engine) == repr(bare).replace(")", ", matrix_engine=True)")
-    with pytest.raises(ValueError, match="rounds must be 0 in a matrix engine, not 8"):
-        CoreConfig(matrix_engine=True)
+@pytest.mark.parametrize(("name", "arithmetic"), [("ecpix5-tensor", 2), ("ecpix5-map", 1)])
+def test_a_retired_arithmetic_is_refused(name: str, arithmetic: int) -> None:
+    with pytest.raises(ValueError, match=f"^arithmetic must be .*, not {arithmetic}"):
+        dataclasses.replace(CONFIGS[name], arithmetic=arithmetic)
 
 
-def test_a_pickle_without_the_field_matrix_engine_is_the_same_core() -> None:
-    older = dataclasses.replace(CONFIGS["narrow"])
-    del vars(older)["matrix_engine"]
-    loaded = pickle.loads(pickle.dumps(older))
-    assert (loaded, loaded.has_engine) == (CONFIGS["narrow"], False)
+@pytest.mark.parametrize("name", ["ecpix5", "icebreaker", "narrow"])
+def test_a_retired_configuration_is_refused_by_name(name: str) -> None:
+    with pytest.raises(ValueError, match=f"^config '{name}' is retired; choose one of .*tensor"):
+        core_config(name)

@@ -3,7 +3,8 @@
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tmesh import Frames, Sensor, Sightings, open_device
+import tmesh
+from tmesh import Frames, Sensor, Sightings
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh_robots.poses.maps.gluing import Layout
@@ -15,7 +16,7 @@ ROUND = Sensor(metres=0.125, range_share=0, bearing_degrees=0)
 
 
 def open_core(config="ecpix5-map"):
-    return FusionCore(open_device("model", config))
+    return FusionCore(tmesh.open_core("model", config))
 
 
 def shift(x, y=0, z=0):

@@ -6,7 +6,7 @@ import pytest
 from scipy.stats import entropy
 
 from tests.sw.fusion.builders import make_links, open_core, scatter, to_batch, to_scipy, turn
-from tmesh import open_device
+from tmesh.core.devices.software import open_model
 from tmesh.fusion.averaging import average_rotations, measure_entropies
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.links import Links
@@ -44,7 +44,7 @@ def test_gossip_survives_axes_that_overflow():
     ends = np.array([np.arange(40), (np.arange(40) + 1) % 40])
     half_turns = np.repeat([[0.0], [1.0], [0.0], [0.0]], 40, axis=1)
     links = Links(40, ends, half_turns, np.zeros((2, 3, 40)), *np.ones((2, 40)))
-    device = open_device("model", "ecpix5-map")
+    device = open_model("ecpix5-map")
     device.run_pauli_sweeps = lambda axes, *_: np.full_like(axes, -(2**17))
     rotations = average_rotations(links, half_turns, FusionCore(device), None)
     assert np.linalg.norm(rotations, axis=0) == pytest.approx(1)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import Attitude, Direction, Frames, InvalidInput, Point, fuse, open_device
+from tmesh import Attitude, Direction, Frames, InvalidInput, Point, fuse, open_core
 from tmesh.fusion.batches import fuse_each
 
 
@@ -22,13 +22,11 @@ def draw_question(rng: np.random.Generator) -> list:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("config", "faults"), [("default", None), ("ecpix5", 0), ("ecpix5-map", 0)]
-)
+@pytest.mark.parametrize(("config", "faults"), [("ecpix5-tensor", None), ("ecpix5-map", 0)])
 def test_batches_give_the_results_of_single_questions(config: str, faults: int | None) -> None:
     rng = np.random.default_rng(64)
     questions = [draw_question(rng) for _ in range(280)]
-    with open_device("model", config) as device:
+    with open_core("model", config) as device:
         alone = [fuse(evidence, faults, device) for evidence in questions]
         assert list(fuse_each(questions, faults, device)) == alone
     assert {(fused.value is None, fused.operations["jacobi"] > 2) for fused in alone} == {
@@ -46,13 +44,13 @@ def test_other_kinds_mixed_kinds_and_own_frames_keep_their_results() -> None:
         [Attitude(turn), Direction([1, 0, 0]), Direction([1, 0.01, 0])],
         [Attitude(turn, frames=frames), Attitude(Rotation.identity(), frames=frames)],
     ]
-    with open_device("model") as device:
+    with open_core("model") as device:
         assert list(fuse_each(questions, None, device)) == list(map(fuse, questions))
 
 
 def test_a_refusal_comes_after_the_results_before_it() -> None:
     east = Direction([1, 0, 0])
-    with open_device("model") as device:
+    with open_core("model") as device:
         results = fuse_each([[east] * 3, [east] * 2, [east] * 3], 2, device)
         assert next(results).witnesses == 3
         with pytest.raises(InvalidInput, match="faults"):

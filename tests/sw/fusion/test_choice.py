@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tmesh import Point, fuse, open_device
+from tmesh import Point, fuse, open_core
 from tmesh.fusion import collapse, early_value, encode_evidence
 from tmesh.fusion.reports import decode_report
 
@@ -67,7 +67,7 @@ def test_an_early_value_stands_whatever_the_last_f_agents_report(late: list) -> 
     reports = {author: encode_evidence({"a": 0.49, "b": 0.51}, author) for author in range(5)}
     early = early_value(reports, 7, 2)
     reports |= {author: encode_evidence(entry, author) for author, entry in enumerate(late, 5)}
-    assert early == collapse(reports, 7, 2, open_device("model")).verdict
+    assert early == collapse(reports, 7, 2, open_core("model")).verdict
 
 
 @pytest.mark.parametrize("third", [None, "b", {"a": 1, "b": 1}, Point([1])])

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
+import tmesh
 from tests.sw.fusion.builders import make_links, open_core, to_batch, to_scipy
 from tmesh.fusion.averaging import average_rotations
 from tmesh.fusion.sheaf.motions import make_identities
@@ -55,5 +56,5 @@ def test_gossip_takes_a_step_for_each_sweep_link_and_axis_and_a_trace_takes_none
 
 
 def test_the_model_for_diagnostics_has_the_devices_format():
-    core = open_core("narrow")
+    core = open_core(tmesh.CoreConfig(f=14))
     assert core.open_model().f == core.f != 16

@@ -9,7 +9,7 @@ from scipy.spatial.transform import Rotation
 from scipy.stats import entropy
 
 from tests.sw.fusion.builders import state_yaws, turn_about_z
-from tmesh import Frames, InvalidInput, fuse, open_device
+from tmesh import Frames, InvalidInput, fuse, open_core
 from tmesh.fusion import Value
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.meshes import FramesCase, draw_mesh, measure_graph
@@ -30,7 +30,7 @@ def test_the_result_leads_from_the_lowest_agents_frame_into_each_agents() -> Non
 
 
 def test_an_honest_mesh_is_as_accurate_as_least_squares() -> None:
-    device, ratios = open_device("model", "ecpix5-tensor"), []
+    device, ratios = open_core("model", "ecpix5-tensor"), []
     for seed in range(3):
         mesh = draw_mesh(64, seed)
         fused = fuse(mesh.to_evidence(), device=device)

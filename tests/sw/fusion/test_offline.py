@@ -3,8 +3,8 @@
 import pytest
 
 from tests.sw.fusion.vectors import EVIDENCE
-from tmesh import InvalidInput, NotSupported, fuse, open_device
-from tmesh.fusion import check_device, collapse, encode_evidence
+from tmesh import InvalidInput, fuse, open_core
+from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.offline import choose_config
 
 
@@ -24,9 +24,10 @@ def test_all_agents_but_one_may_lie():
         (None, None, "model", "ecpix5-tensor"),
         ("frames", None, "verilator", "ecpix5-tensor"),
         ("frames", None, "serial:/dev/ttyUSB0", None),
-        (None, "narrow", "model", "narrow"),
+        (None, "k26-trail", "model", "k26-trail"),
+        (None, "default", "model", "ecpix5-tensor"),
         ("map", None, "model", "ecpix5-map"),
-        ("map", "narrow", "model", "narrow"),
+        ("map", "k26-trail", "model", "k26-trail"),
         ("trail", None, "model", "ecpix5-trail"),
     ],
 )
@@ -36,7 +37,7 @@ def test_the_default_design_suits_the_kind(kind, config, device, expected):
 
 def test_an_open_device_keeps_its_configuration():
     with pytest.raises(InvalidInput, match="has its own configuration"):
-        fuse(["a"], device=open_device("model"), config="default")
+        fuse(["a"], device=open_core("model"), config="default")
 
 
 def test_without_witnesses_the_value_is_a_zero_byte_and_costs_nothing():
@@ -48,12 +49,6 @@ def test_without_witnesses_the_value_is_a_zero_byte_and_costs_nothing():
 @pytest.mark.parametrize("kind", ["direction", "map"])
 def test_a_collapse_of_the_reports_gives_the_same_diagnostics_and_a_trace_only_if_asked(kind):
     reports = {author: encode_evidence(e, author) for author, e in enumerate(EVIDENCE[kind])}
-    arguments = reports, len(reports), 1, open_device("model")
+    arguments = reports, len(reports), 1, open_core("model")
     assert collapse(*arguments).trace == fuse(EVIDENCE[kind]).trace == ()
     assert collapse(*arguments, trace=True).trace == fuse(EVIDENCE[kind], trace=True).trace != ()
-
-
-@pytest.mark.parametrize(("name", "config"), [("model", "default"), ("reference", "ecpix5-map")])
-def test_a_map_needs_both_an_exact_device_and_its_own_arithmetic(name, config):
-    with pytest.raises(NotSupported, match="with the arithmetic of ecpix5-map"):
-        check_device("map", open_device(name, config))

@@ -20,7 +20,7 @@ def measure(agent, others, frames=TRUTH):
 def fuse(links, *, is_team=True):
     reports = {a: encode_evidence(tmesh.Frames(own, one_sided=True), a) for a, own in links.items()}
     reports = mark_team(reports, 0b1111111, AGENTS) if is_team else reports
-    device = tmesh.open_device("model", "ecpix5-tensor")
+    device = tmesh.open_core("model", "ecpix5-tensor")
     return collapse(reports, AGENTS, 2, device)
 
 

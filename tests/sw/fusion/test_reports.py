@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import Attitude, Choice, Direction, Frames, InvalidInput, Point, fuse, open_device
+from tmesh import Attitude, Choice, Direction, Frames, InvalidInput, Point, fuse, open_core
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.reports import count_supporters, decode_report
 
@@ -67,7 +67,7 @@ def test_reports_have_the_specified_bytes(evidence: object, expected: str) -> No
 def test_a_hostile_report_is_refused_and_abstains(report: str, reason: str) -> None:
     with pytest.raises(InvalidInput, match=reason):
         check_report(bytes.fromhex(report), 0, 4)
-    fused = collapse({0: bytes.fromhex(report)}, 4, 1, open_device("model"))
+    fused = collapse({0: bytes.fromhex(report)}, 4, 1, open_core("model"))
     assert (fused.kind, fused.value, fused.backed, fused.witnesses) == ("", None, False, 0)
 
 
@@ -87,7 +87,7 @@ def test_a_value_that_is_not_canonical_is_refused(value: str) -> None:
         (lambda: fuse("east"), "evidence must"),
         (lambda: fuse(["a"], faults=-1), "faults .* not -1"),
         (lambda: fuse(["a", "a"], faults=2), "faults must be from 0 to 1"),
-        (lambda: collapse({}, 0, 0, open_device("model")), "agents must be from 1 to 65536"),
+        (lambda: collapse({}, 0, 0, open_core("model")), "agents must be from 1 to 65536"),
         (lambda: encode_evidence(None, 65536), "author must be from 0 to 65535"),
         (lambda: check_report(encode_evidence("a", 0), 4, 4), "author must be from 0 to 3"),
         (lambda: fuse([7]), "weights by label, Choice, Point"),

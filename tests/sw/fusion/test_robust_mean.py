@@ -6,7 +6,7 @@ from scipy.spatial.transform import Rotation
 from scipy.stats import entropy
 
 from tests.sw.fusion.builders import turn_about_z
-from tmesh import Attitude, Direction, Frames, InvalidInput, fuse, open_device
+from tmesh import Attitude, Direction, Frames, InvalidInput, fuse, open_core
 from tmesh.fusion import Value, states
 from tmesh.fusion.states import compute_entropy_limit, compute_scatter_entropies
 from tmesh.simulation.swarm.sensors import draw_noise
@@ -28,10 +28,10 @@ def report_heading(request: pytest.FixtureRequest):
     return lambda heading, tolerance=8: Direction(turn_about_z(heading).apply(EAST), tolerance)
 
 
-@pytest.mark.parametrize("config", ["default", "narrow"])
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5-map"])
 @pytest.mark.parametrize("seed", range(8))
 def test_the_result_is_the_mean_of_the_honest_reports(seed: int, config: str) -> None:
-    rng, device = np.random.default_rng(seed), open_device("model", config)
+    rng, device = np.random.default_rng(seed), open_core("model", config)
     truth = Rotation.random(rng=rng)
     honest = draw_noise(9, 2, rng) * truth
     reports = [*honest, *[truth * turn_about_z(60)] * 4]

@@ -3,15 +3,17 @@
 import dataclasses
 import json
 from collections import Counter
+from unittest.mock import Mock
 
 import pytest
 from scipy.spatial.transform import Rotation
 
 from tests.sw.fusion.vectors import EVIDENCE, PATH
-from tmesh import Frames, NotSupported, fuse, open_device
-from tmesh.core.devices.model import GoldenDevice
+from tmesh import Frames, TensorEngine, fuse, open_core
+from tmesh.core.config import CONFIGS
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.fusion import Value, check_device, collapse, encode_evidence
+from tmesh.core.tensor.host import GoldenTensor
+from tmesh.fusion import Value, collapse, encode_evidence
 
 #: The first bytes of the digests that release 0.13.0 gives. Swarms rely on these bits.
 DIGESTS = {
@@ -23,7 +25,7 @@ DIGESTS = {
 }
 
 
-@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5", "ecpix5-map", "ecpix5-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-trail", "ecpix5-map", "ecpix5-tensor"])
 @pytest.mark.parametrize("name", EVIDENCE)
 def test_the_published_vectors_keep_their_bits_in_any_order(name: str, config: str) -> None:
     vector = json.loads(PATH.read_bytes())[name]
@@ -31,7 +33,7 @@ def test_the_published_vectors_keep_their_bits_in_any_order(name: str, config: s
     reports = [(i, encode_evidence(entry, i)) for i, entry in enumerate(EVIDENCE[name])]
     assert [report.hex() for _, report in reports] == vector["reports"]
     assert expected["digest"].startswith(DIGESTS.get(name, ""))
-    device = open_device("model", config)
+    device = open_core("model", config)
     for arrivals in (reports, reports[::-1]):
         verdict = collapse(dict(arrivals), len(reports), 1, device).verdict
         assert {"value": verdict.encoded.hex(), "digest": verdict.digest.hex()} == expected
@@ -41,33 +43,29 @@ def test_the_published_vectors_keep_their_bits_in_any_order(name: str, config: s
 
 @pytest.mark.long_cases(config=["ecpix5-map"])
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["default", "ecpix5-map", "ulx3s-25f-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-map", "ulx3s-25f-tensor"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
     one_sided = [Frames({1: Rotation.identity()}, one_sided=True), None]  # has an empty batch
-    with open_device("verilator", config) as core, open_device("model", config) as model:
+    with open_core("verilator", config) as core, open_core("model", config) as model:
         cases = [case for name, case in EVIDENCE.items() if "map" not in name or "map" in config]
         for evidence in (*cases, one_sided):
             fused, expected = (fuse(evidence, device=each) for each in (core, model))
-            is_foreign = fused.kind == "transaction" and not core.config.tensor_interval
-            if is_foreign or config == "default":  # that design has another eigensolver
+            is_foreign = fused.kind in ("transaction", "frames") and not core.config.tensor_interval
+            if is_foreign:
                 expected = dataclasses.replace(expected, host_operations=expected.operations)
             assert fused == expected
 
 
 def test_operations_are_the_commands_that_reach_the_core() -> None:
     commands = Counter()
-    steps = []
 
-    class RecordingDevice(GoldenDevice):
-        def run_command(self, opcode, u, x):
+    class RecordingUnit(GoldenTensor):
+        def execute(self, opcode, u, x):
             commands[opcode] += len(x)
-            return super().run_command(opcode, u, x)
+            return super().execute(opcode, u, x)
 
-        def run_sweeps(self, states, links, couplings):
-            steps.append(len(couplings) * len(links.pairs) * states.shape[1])
-            return super().run_sweeps(states, links, couplings)
-
-    fused = fuse(EVIDENCE["frames"], device=RecordingDevice("ecpix5-tensor"), trace=True)
+    core = TensorEngine(RecordingUnit(CONFIGS["ecpix5-tensor"]), Mock())  # as if it had a chip
+    fused = fuse(EVIDENCE["frames"], device=core, trace=True)
     spectra = sum(commands[opcode] for opcode in SPECTRAL)
     assert fused.operations == {
         "kronecker": commands[Opcode.EVOLVE] + commands[Opcode.KRON],
@@ -77,17 +75,3 @@ def test_operations_are_the_commands_that_reach_the_core() -> None:
         "entropy": spectra,
     }
     assert all(fused.operations.values())
-
-
-@pytest.mark.parametrize(
-    ("name", "config"), [("reference", "default"), ("model", "icebreaker"), ("model", "sim-eigen")]
-)
-def test_only_choices_and_points_run_without_exact_eigenvectors(name: str, config: str) -> None:
-    device = open_device(name, config)
-    for kind in ("choice", "point"):
-        assert fuse(EVIDENCE[kind], device=device) == fuse(EVIDENCE[kind])
-    for kind in ("direction", "attitude", "frames"):
-        with pytest.raises(NotSupported, match=f"the kind {kind} needs"):
-            check_device(kind, device)
-        with pytest.raises(NotSupported, match=f"the kind {kind} needs"):
-            fuse(EVIDENCE[kind], device=device)

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from tmesh import Point, Transaction, open_device
+from tmesh import Point, Transaction, open_core
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.samples import SAMPLES
 
@@ -34,7 +34,7 @@ EVIDENCE = {
 
 
 def compute_vectors() -> dict:
-    device = open_device("model", "ecpix5-tensor")
+    device = open_core("model", "ecpix5-tensor")
     vectors = {}
     for name, evidence in EVIDENCE.items():
         reports = [encode_evidence(entry, author) for author, entry in enumerate(evidence)]

@@ -8,9 +8,10 @@ import logging
 from unittest import mock
 
 import pytest
+from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.modelled_board import ModelledBoard, flip_bit
+from tests.sw.modelled_board import ModelledBoard, flip_bit, pose_as_retired
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
@@ -168,11 +169,11 @@ def test_a_board_with_a_wrong_bit_gets_no_job_until_it_is_mended(tmp_path, caplo
 @pytest.mark.slow
 def test_a_node_leaves_its_board_to_another_host_until_that_is_done(tmp_path, caplog):
     async def work(node):
-        with tmesh.open_device(board.device) as other:
+        with tmesh.open_core(board.device) as other:
 
             async def use_board():
                 for _ in range(100):
-                    other.counters()  # raises if the node takes the board back
+                    other.connection.counters()  # raises if the node takes the board back
                     await asyncio.sleep(0.03)
 
             await asyncio.gather(use_board(), wait_for_problem(node, "another host has taken"))
@@ -193,22 +194,74 @@ def test_a_node_counts_each_map_that_exceeds_its_board(tmp_path, caplog):
             status = await wait_for_jobs(nodes[0], count)
         assert status["fallbacks"] == {"outage": 0, "unsupported": 0, "capacity": 2}
         assert (status["device_jobs"], status["device_problem"]) == (0, None)
-        assert status["device"] == "udp"  # although it cannot fuse the other kinds of this swarm
+        assert status["device"] == "udp"
 
     with ModelledBoard(dataclasses.replace(CONFIGS["ecpix5-map"], agents=2)) as board:
         run_swarm(make_swarm(tmp_path, 3), board.device, work)
     assert list_warnings(caplog) == [
-        f"{board.device} cannot hold a job: `model` fuses in its place"
+        f"{board.device} lacks the room, or a number overflows, so `model` fuses in its place"
     ]
 
 
 @pytest.mark.parametrize(
     ("config", "reason"),
-    [("board", "config must be that of the board"), ("three-lanes", "have 64 bits, not 128")],
+    [("ecpix5-trail", "config must be that of"), ("ulx3s-25f-map", "64 or 128, not 32")],
 )
 def test_a_wrong_configuration_stops_the_start(tmp_path, config, reason):
     with ModelledBoard() as board, pytest.raises(tmesh.TMeshError, match=reason):
         run_node(tmp_path, board.device, decide, config)
+
+
+def test_a_refused_fusion_neither_rests_the_board_nor_counts_as_an_outage(tmp_path):
+    ring = [{(n + k) % 3: Rotation.identity() for k in (1, 2)} for n in range(3)]
+    frames = list(map(tmesh.Frames, ring))
+
+    async def work(*nodes):
+        certificates = await decide_all(nodes, "frames", frames)
+        assert {each.verdict for each in certificates} == {tmesh.fuse(frames).verdict}
+        await wait_for_jobs(nodes[0], 1)
+        await decide_all(nodes, "wind", WIND)
+        status = await wait_for_jobs(nodes[0], 2)
+        assert status["fallbacks"] == {"outage": 0, "unsupported": 0, "capacity": 1}
+        assert (status["device_jobs"], status["device_problem"], board.sessions) == (1, None, 1)
+
+    with ModelledBoard(dataclasses.replace(CONFIGS["ecpix5-tensor"], tensor_states=8)) as board:
+        run_swarm(make_swarm(tmp_path, 3), board.device, work)
+
+
+def test_a_node_beside_a_retired_bitstream_runs_on_model_until_it_is_replaced(tmp_path, caplog):
+    async def work(node):
+        assert await decide(node) == (0, 1)
+        assert node.status()["device"] == "model"
+        assert "bitstream is retired" in node.status()["device_problem"]
+        board.fault = None
+        await wait_for_problem(node, None)
+        assert await decide(node) == (1, 1)
+
+    with ModelledBoard(fault=pose_as_retired("ecpix5")) as board:
+        run_node(tmp_path, board.device, work)
+    (warning,) = list_warnings(caplog)
+    assert "retired; load one from `make bitstream`; `model` fuses" in warning
+
+
+@pytest.mark.parametrize(
+    ("device", "config", "name"),
+    [
+        ("serial:/no/port", "ecpix5", "config 'ecpix5'"),
+        ("verilator", "narrow", "config 'narrow'"),
+        ("reference", "default", "device 'reference'"),
+        ("netlist:ice40", "default", "device 'netlist:ice40'"),
+    ],
+)
+def test_a_node_with_a_retired_name_runs_on_model(tmp_path, caplog, device, config, name):
+    problem = f"node.toml: the {name} is retired, so `model` fuses"
+
+    async def work(node):
+        assert await decide(node) == (0, 0)
+        assert (node.status()["device"], node.status()["device_problem"]) == ("model", problem)
+
+    run_node(tmp_path, device, work, config)
+    assert list_warnings(caplog) == [problem]
 
 
 @pytest.mark.long

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from functools import partial
 from unittest import mock
 
 import pytest
@@ -43,10 +44,10 @@ def slow_down(monkeypatch, find_seconds):
 
 def give_device(node, monkeypatch, seconds):
     """Let a node use a device that takes `seconds[0]` for a job. The model takes 1 ms."""
-    accelerator, collapser = node._host.accelerator, node._host._collapser
+    accelerator = node._host.accelerator
     monkeypatch.setattr(accelerator, "is_wanted", True)
     monkeypatch.setattr(accelerator, "device", open_model())
-    return slow_down(monkeypatch, lambda f: seconds[0] if f == collapser._fuse_on_device else 0.001)
+    return slow_down(monkeypatch, lambda f: seconds[0] if f == accelerator.run else 0.001)
 
 
 @simulated
@@ -110,7 +111,7 @@ async def test_ticks_go_on_beside_a_hung_device_and_return_to_it(tmp_path, monke
                     break
             assert (await node.decide("wind", WIND)).value == pytest.approx([0, 0.6, 0.8], abs=1e-3)
             assert (times[0] < 1.3, len(times) >= 36, now() < start + 5.2) == (True, True, True)
-            assert calls.count(node._host._collapser._fuse_on_device) == 1
+            assert calls.count(node._host.accelerator.run) == 1
             assert node.status()["fallbacks"]["outage"] > 36
             seconds[0] = 0.001
             await asyncio.sleep(57)
@@ -161,24 +162,10 @@ async def test_a_tensor_engine_takes_a_job_whichever_kind_wins(tmp_path, monkeyp
     async with running(make_swarm(tmp_path, 1)) as (node,):
         with monkeypatch.context() as patch:
             patch.setattr(node._host.accelerator, "is_wanted", True)
-            patch.setattr(node._host.accelerator, "device", tmesh.open_device("model", ENGINE))
+            patch.setattr(node._host.accelerator, "device", tmesh.open_core("model", ENGINE))
             for jobs, evidence in enumerate([rivals[:1] * 5, rivals + EVIDENCE["attitude"][:2]], 1):
                 reports = {i: encode_evidence(own, i) for i, own in enumerate(evidence)}
-                value = node._host._collapser._fuse_on_device(Collapse(b"", reports, 5, 1))
-                assert value == tmesh.fuse(evidence).verdict
+                fused = node._host.accelerator.run(partial(tmesh.fusion.collapse, reports, 5, 1))
+                assert fused.verdict == tmesh.fuse(evidence).verdict
                 assert node.status()["device_jobs"] == jobs
                 assert node.status()["fallbacks"]["unsupported"] == 0
-
-
-@simulated
-async def test_a_transaction_on_a_bitstream_without_tiles_is_a_fallback(tmp_path, monkeypatch):
-    reports = {0: encode_evidence(tmesh.Transaction("pay", 0.7), 0)}
-    async with running(make_swarm(tmp_path, 1)) as (node,):
-        with monkeypatch.context() as patch:
-            patch.setattr(node._host.accelerator, "is_wanted", True)
-            patch.setattr(node._host.accelerator, "device", tmesh.open_device("model", ENGINE))
-            patch.setattr("tmesh.core.tensor.host.GoldenTensor.has_tiles", False)
-            value = node._host._collapser._fuse_on_device(Collapse(b"", reports, 1, 0))
-            assert value.result.verdict == "commit"
-            assert node.status()["device_jobs"] == 0
-            assert node.status()["fallbacks"]["unsupported"] == 1

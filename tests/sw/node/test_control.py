@@ -15,9 +15,11 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.sw.cores import open_modelled
 from tests.waiting import PATIENCE, run_patiently, wait_until
 from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
+from tmesh.fusion import fallback
 from tmesh.node import service
 from tmesh.node.client import open_socket_address
 from tmesh.node.control import Control
@@ -205,16 +207,18 @@ def test_bad_evidence_gets_one_line(tmp_path, run_command, words, reason):
     assert reason in line
 
 
-@pytest.mark.parametrize(("config", "on_board"), [("ecpix5-tensor", True), ("icebreaker", False)])
+@pytest.mark.parametrize(("config", "on_board"), [("ecpix5-tensor", True), ("ecpix5-trail", False)])
 @simulated
-async def test_a_board_fuses_unless_it_lacks_matrices(
+async def test_a_board_fuses_unless_it_lacks_eigenvectors(
     tmp_path, monkeypatch, caplog, config, on_board
 ):
     (folder,) = make_swarm(tmp_path, 1)
     text = (folder / SETTINGS).read_text().replace('device = "model"', 'device = "serial:board"')
     (folder / SETTINGS).write_text(text)
-    board = tmesh.open_device("model", config)
-    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: board)
+    board = open_modelled(config)
+    monkeypatch.setattr("tmesh.node.accelerator._check_device", lambda *_: None)
+    fallback._log_once.cache_clear()
+    monkeypatch.setattr("tmesh.node.accelerator.open_core", lambda *_, timeout: board)
     caplog.set_level(logging.WARNING)
     async with running([folder]) as (node,):
         result = await node.decide("wind", tmesh.Direction([0, 3, 4]))

@@ -69,7 +69,7 @@ def test_a_node_and_its_commands_load_neither_the_simulator_nor_the_lab(tmp_path
     assert day.returncode == 0, day.stderr
     *output, modules = day.stdout.splitlines()
     assert output[-2:] == ["pad: east", "1 of 1 members signed it"]
-    unwanted = ("tmesh_legacy.", "tmesh.simulation", "tmesh_lab")
+    unwanted = ("tmesh.simulation", "tmesh_lab")
     loaded = {name for name in modules.split() if name.startswith(unwanted)}
     assert loaded == set()
 

@@ -5,7 +5,7 @@ from unittest import mock
 from tmesh.fusion import Point
 from tmesh.node.collapser import Collapser
 
-from .swarms import Air, decide_all, make_swarm, running, simulated
+from .swarms import Air, make_swarm, running, simulated
 
 
 async def decide_behind_a_slow_neighbour(place):
@@ -30,11 +30,3 @@ async def test_the_next_number_gives_up_if_the_node_can_never_tell(tmp_path):
     with mock.patch.object(Collapser, "fuse_aside"):  # as if a liar withheld its opening
         result = await decide_behind_a_slow_neighbour(tmp_path)
     assert (result.slot.number, result.late) == (2, True)
-
-
-@simulated
-async def test_a_node_that_decides_only_labels_warns_of_no_engine(tmp_path):
-    with mock.patch("tmesh.core.tiers._log_once") as warn:
-        async with running(make_swarm(tmp_path, 1)) as nodes:
-            await decide_all(nodes, "pad", "east")
-    assert not warn.called

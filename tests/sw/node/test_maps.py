@@ -98,7 +98,7 @@ async def test_a_change_of_members_ends_sightings_and_marks_the_old_map(tmp_path
     assert not after.backed  # the other robots no longer believe anything
 
 
-@pytest.mark.parametrize("board", ["default", "ecpix5", "ecpix5-map"])
+@pytest.mark.parametrize("board", ["ecpix5-tensor", "ecpix5-map"])
 @simulated
 async def test_a_board_fuses_what_it_can_and_the_model_the_rest(tmp_path, monkeypatch, board):
     folders = make_folders(tmp_path, 2)
@@ -109,25 +109,23 @@ async def test_a_board_fuses_what_it_can_and_the_model_the_rest(tmp_path, monkey
         (folder / SWARM).write_bytes((tmp_path / SWARM).read_bytes())
     settings = folders[0] / SETTINGS
     settings.write_text(settings.read_text().replace('device = "model"', 'device = "serial:b"'))
-    device, cores = tmesh.open_device("model", board), []
+    device, cores = tmesh.open_core("model", board), []
 
     def note_core(reports, agents, faults, core, **tracking):
         cores.append(core)
         return collapse(reports, agents, faults, core, **tracking)
 
-    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: device)
+    monkeypatch.setattr("tmesh.node.accelerator.open_core", lambda *_, timeout: device)
     monkeypatch.setattr("tmesh.node.collapser.collapse", note_core)
     world, turn = World(2, ["pad", "mast", "gate"]), Rotation.from_rotvec([0.3, -0.5, 0.9])
     links = [tmesh.Frames({1: turn}), tmesh.Frames({0: turn.inv()})]
     async with running(folders) as nodes:
         nodes.sort(key=lambda node: node.agent)
-        able = [board == "ecpix5-map", board != "default"]
         for number, stated in enumerate([[world.sight(0), world.sight(1)], links]):
             cores.clear()
             verdicts = {each.verdict for each in await decide_all(nodes, "r", stated, number)}
             assert verdicts == {tmesh.fuse(stated).verdict}
-            if able[number]:
-                assert device in cores
+            assert device in cores
 
 
 def test_commands_and_clients_decide_a_map_and_verify_it(tmp_path, capsys):

@@ -80,22 +80,6 @@ async def test_a_node_refuses_a_method_of_a_later_release(tmp_path):
         await tmesh.Node(*make_swarm(tmp_path, 1, arithmetic=6)).__aenter__()
 
 
-@pytest.mark.parametrize(("arithmetic", "f"), [(1, 16), (2, 12), (2, 16)])
-@simulated
-async def test_a_board_with_other_bits_leaves_its_jobs_to_the_model(
-    tmp_path, monkeypatch, caplog, arithmetic, f
-):
-    (folder,) = make_swarm(tmp_path, 1)
-    text = (folder / SETTINGS).read_text().replace('device = "model"', 'device = "serial:board"')
-    (folder / SETTINGS).write_text(text)
-    board = tmesh.open_device("model", tmesh.CoreConfig(arithmetic=arithmetic, f=f))
-    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: board)
-    async with running([folder]) as (node,):
-        result = await node.decide("pose", POSE)
-    assert result.verdict == tmesh.fuse([POSE]).verdict
-    assert ("another format or eigensolver" in caplog.text) == ((arithmetic, f) != (2, 16))
-
-
 @pytest.mark.long
 @simulated
 async def test_a_verilated_board_serves_a_node(tmp_path, caplog):

@@ -22,10 +22,10 @@ from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address
-from tmesh.node.home import SETTINGS, SWARM
+from tmesh.node.home import SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders as make_testnet
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.simulation.geometry import turn_about_z
 
@@ -53,7 +53,7 @@ def check_map(value, flight, agents):
 def fuse_tick(trails, checkpoint):
     reports = {agent: encode_evidence(trail, agent) for agent, trail in enumerate(trails) if trail}
     section = reports, len(trails), (len(trails) - 1) // 3
-    return collapse(*section, tmesh.open_device("model"), checkpoint=checkpoint)
+    return collapse(*section, tmesh.open_core("model"), checkpoint=checkpoint)
 
 
 @pytest.fixture
@@ -213,24 +213,6 @@ async def test_a_change_of_members_ends_a_believed_trail_and_marks_the_old_map(t
     assert kept.warnings == ("the map is of earlier members; other robots now have the numbers 3",)
 
 
-@pytest.mark.parametrize(("board", "jobs"), [("ecpix5-trail", 1), ("ecpix5", 0)])
-@simulated
-async def test_a_board_fuses_trails_only_with_their_arithmetic(
-    tmp_path, monkeypatch, caplog, board, jobs
-):
-    folders, trails = make_swarm(tmp_path, 3), draw_flight(3, 6).to_trails()
-    settings, device = folders[0] / SETTINGS, tmesh.open_device("model", board)
-    settings.write_text(settings.read_text().replace('device = "model"', 'device = "serial:b"'))
-    monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: device)
-    monkeypatch.setattr("tmesh.node.accelerator._check_device", lambda *_: None)
-    async with running(folders) as nodes:
-        first, *_ = await decide_all(nodes, "where", trails)
-        status = nodes[0].status()
-    assert first.verdict == tmesh.fuse(trails).verdict
-    assert (status["device_jobs"], status["fallbacks"]["unsupported"]) == (jobs, 1 - jobs)
-    assert ("serial:b lacks the arithmetic of trails" in caplog.text) == (not jobs)
-
-
 def test_a_board_for_maps_lacks_relax_and_says_so(tmp_path, caplog):
     trails = draw_flight(2, 6).to_trails()
 
@@ -240,10 +222,9 @@ def test_a_board_for_maps_lacks_relax_and_says_so(tmp_path, caplog):
         assert nodes[0].status()["fallbacks"]["unsupported"] == 1
 
     with ModelledBoard(CONFIGS["ecpix5-map"]) as board:
-        with pytest.raises(NotSupported, match="with the arithmetic of ecpix5-trail"):
-            tmesh.fuse(trails, device=board.device)
+        assert tmesh.fuse(trails, device=board.device).fallback == "unsupported"
         run_swarm(make_swarm(tmp_path, 2), board.device, work)
-    assert f"{board.device} lacks the arithmetic of trails: `model` fuses" in caplog.text
+    assert f"{board.device} lacks a unit, so `model` fuses" in caplog.text
 
 
 @simulated
@@ -369,7 +350,7 @@ async def main(folder):
         flights = [draw_flight(7, 0, **more) for more in ({"gps": 1}, {"motion": "level"})]
         for flight in (*flights, falsify(flights[0], [1, 2], "fold", 0)):
             reports = [tmesh.fusion.encode_evidence(t, i) for i, t in enumerate(flight.to_trails())]
-            tmesh.fusion.collapse(dict(enumerate(reports)), 7, 2, tmesh.open_device("model"))
+            tmesh.fusion.collapse(dict(enumerate(reports)), 7, 2, tmesh.open_core("model"))
         fused = None
         for trails in itertools.islice(draw_flight(7, 0, seconds=45).replay(), 29, None, 3):
             fused = tmesh.fuse([*trails[:6], fused and trails[6]], previous=fused)

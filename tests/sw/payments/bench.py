@@ -3,7 +3,7 @@
 import itertools
 import weakref
 
-from tests.sw.consensus.sections.harness import open_device
+from tests.sw.consensus.sections.harness import open_core
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
@@ -124,7 +124,7 @@ class Bench:
             self.replica.choose_candidates(entries)
         evidence = self.replica.build_evidence(beliefs or [1] * len(self.replica.list_valid()))
         report = encode_evidence(evidence._replace(entries=entries), 0)
-        device = open_device("model", "ecpix5-tensor")
+        device = open_core("model", "ecpix5-tensor")
         return self.apply(collapse(dict.fromkeys(range(4), report), 4, 1, device).verdict)
 
     def judge(self, *entries, beliefs=None):

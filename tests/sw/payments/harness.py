@@ -4,7 +4,7 @@ import dataclasses
 import sqlite3
 from unittest import mock
 
-from tests.sw.consensus.sections.harness import Host, Swarm, open_device
+from tests.sw.consensus.sections.harness import Host, Swarm, open_core
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse, SectionAgent
 from tmesh.consensus.sections.effects import Asked, Finalised
@@ -122,7 +122,7 @@ class LedgerSwarm(Swarm):
 
     def _fuse(self, request):
         if request.token not in self._values:
-            device = open_device("model", "ecpix5-tensor")
+            device = open_core("model", "ecpix5-tensor")
             fused = collapse(request.reports, request.agents, request.faults, device)
             self._values[request.token] = fused.verdict
         return self._values[request.token]

@@ -25,7 +25,7 @@ import time
 from typing import NamedTuple
 from unittest import mock
 
-from tests.sw.consensus.sections.harness import open_device
+from tests.sw.consensus.sections.harness import open_core
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic
 from tmesh.consensus.wire.bitmasks import bits
@@ -142,7 +142,7 @@ class Search:
     def __init__(self, case):
         self.case = case
         self.roster = SwarmRoster([make_genesis(KEYS[: case.members], ledger=2)])
-        self.device = open_device("model", "ecpix5-tensor")
+        self.device = open_core("model", "ecpix5-tensor")
         self.funding, self.signed = sign_entries(self.roster.swarm_id)
         self.leaves = {entry: signed.leaf for entry, signed in self.signed.items()}
         sizes = range(case.agenda_size + 1)

@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 
-from tests.sw.consensus.sections.harness import open_device
+from tests.sw.consensus.sections.harness import open_core
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.blocks.header import Tip
 from tmesh.fusion.blocks.report import BlockEvidence
@@ -94,7 +94,7 @@ def test_a_marked_entry_has_n_minus_f_vouchers_in_common_with_all_before_it(
         leaves = tuple(formats.compute_leaf(ENTRIES[name]) for name in names)
         evidence = BlockEvidence(Tip(), [], [], tuple(ENTRIES.values()), leaves, version=2)
         reports[author] = encode_evidence(evidence, author)
-    fused = collapse(reports, agents, 1, open_device("model", "ecpix5-tensor"))
+    fused = collapse(reports, agents, 1, open_core("model", "ecpix5-tensor"))
     header, entries = formats.parse_block(fused.verdict.encoded)
     assert b"".join(entries[index][0] for index in header.marks).decode() == marked
     assert any(fused.operations.values()) == bool(marked)

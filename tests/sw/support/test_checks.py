@@ -22,24 +22,16 @@ from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import checks
 from tmesh_lab.experiments.linear import linear
-from tmesh_legacy.resident import floats, levels, schedule
 
 RHO = np.array([[0.75, 0.125 - 0.25j], [0.125 + 0.25j, 0.25]])
 JOINT = np.kron(RHO, RHO)
 R = np.array([[0, 0, 0.5], [0.25, 0, 0]])
-EDGES = np.array([[0, 1], [1, 2], [0, 2]])
 
 #: Functions of one array: the argument's name, its kind, a good value.
 ARRAYS: list[tuple[str, str, Any, Callable[[Any], object]]] = [
     ("rho", "complex", RHO, tmesh.bloch),
     ("r", "real", R, tmesh.density),
-    ("pairs", "pairs", EDGES, lambda x: schedule.bundles(x, True, 3, 2, 4)),
-    ("members", "indices", EDGES, lambda x: levels.levels(x, False, 3)),
 ]
-
-
-#: An exception: events may have any number of members.
-FINE = {("members", "no entries")}
 
 
 @pytest.mark.parametrize("number", range(len(ARRAYS)))
@@ -47,8 +39,6 @@ def test_a_hostile_array_is_refused_by_name(number: int) -> None:
     argument, kind, good, call = ARRAYS[number]
     call(good)
     for way, spoil in hostile.KINDS[kind].items():
-        if (argument, way) in FINE:
-            continue
         with pytest.raises(tmesh.InvalidInput) as caught:
             call(spoil(good))
         assert hostile.names(str(caught.value), argument), way
@@ -91,8 +81,6 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("x must have shape", lambda: reference.entropy(np.zeros((2, 3)))),
     ("length holds nan", lambda: reference.binary_entropy(np.array([np.nan]))),
     ("eta must be real numbers", lambda: reference.partial_swap(1j)),  # type: ignore[arg-type]
-    ("pairs: agents are numbered 0 to 1, not 2",
-     lambda: floats.meet_in_order(R.copy(), EDGES, np.zeros((2, 3, 4, 4)), True, 1.0)),
     ("rho is too large", lambda: tmesh.bloch(np.diag([1.7e308, -1.7e308]))),
     ("rho is not Hermitian: it differs from its adjoint by 0.2",
      lambda: tmesh.bloch([[0.5, 0.3], [0.1, 0.5]])),
@@ -106,12 +94,7 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("f must be an integer, not 8.0", lambda: CordicFormat(8.0)),  # type: ignore[arg-type]
     ("x holds 131072, which does not fit Q",
      lambda: fixed.execute(Opcode.KRON, *np.full((2, 4, 4, 2), [[[[0]]], [[[1 << 17]]]]), 16)),
-    ("packet must be uint32", lambda: EngineModel(CONFIGS["sim-gossip"]).execute(np.zeros((2, 2)))),
-    ("lanes must be at least 1, not 0", lambda: schedule.bundles(EDGES, True, 3, 0, 4)),
-    ("pairs: agents are numbered 0 to 1, not 2", lambda: schedule.bundles(EDGES, True, 2, 1, 4)),
-    ("members: agents are numbered 0 to 1, not 2", lambda: levels.levels(EDGES, True, 2)),
-    (r"members: agents are numbered 0 to 1, −1 for none, not -2",
-     lambda: levels.levels(np.array([[0, -2]]), False, 2)),
+    ("packet must be uint32", lambda: EngineModel(CONFIGS["ecpix5-map"]).execute(np.zeros((2, 2)))),
     ("x is not Hermitian: it differs from its adjoint by 0.3",
      lambda: reference.entropy(np.array([[0.5, 0.3], [0, 0.5]]))),
     ("f must be an integer, not nan", lambda: bounds.entropy(np.nan)),  # type: ignore[arg-type]
@@ -137,9 +120,9 @@ PURE: list[tuple[str, Callable[[], object]]] = [
      lambda: jacobi.eigh(np.full((4, 4, 2), 1 << 17), 16, vectors=False)),
     ("vectors must be True or False, not 2",
      lambda: jacobi.eigh(np.zeros((2, 2, 2), np.int64), 16, vectors=2)),  # type: ignore[arg-type]
-    ("config must be a name or a CoreConfig, not list", lambda: tmesh.open_device("model", [])),  # type: ignore[arg-type]
-    ("trace must be a path, not 5", lambda: tmesh.open_device("verilator", trace=5)),  # type: ignore[arg-type]
-    ("trace must be a path, not True", lambda: tmesh.open_device("model", trace=True)),  # type: ignore[arg-type]
+    ("config must be a name or a CoreConfig, not list", lambda: tmesh.open_core("model", [])),  # type: ignore[arg-type]
+    ("trace must be a path, not 5", lambda: tmesh.open_core("verilator", trace=5)),  # type: ignore[arg-type]
+    ("trace must be a path, not True", lambda: tmesh.open_core("model", trace=True)),  # type: ignore[arg-type]
 ]  # fmt: skip
 
 
@@ -202,7 +185,7 @@ def test_a_seed_may_be_numpys() -> None:
 @pytest.mark.parametrize("number", range(len(BAD_SEEDS)))
 def test_a_bad_seed_is_refused(number: int) -> None:
     seed: Any = BAD_SEEDS[number]
-    with tmesh.open_device("model", "ulx3s-25f-tensor") as device:
+    with tmesh.open_core("model", "ulx3s-25f-tensor") as device:
         for call in (
             lambda: tmesh.run(SMALL, device, seed),
             lambda: linear(10, seed),

@@ -101,10 +101,7 @@ sys.addaudithook(watch)
 
 def test_importing_writes_nothing() -> None:
     """Not even to look for a folder that can be written, nor with a home that cannot."""
-    program = (
-        _WATCH
-        + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion, tmesh_legacy.resident\n"
-    )
+    program = _WATCH + "import tmesh, tmesh.cli, tmesh.consensus.finality, tmesh.fusion\n"
     environment = {"PATH": os.environ["PATH"], "HOME": "/dev/null"}
     done = subprocess.run(
         [sys.executable, "-W", "error", "-c", program],
@@ -116,28 +113,31 @@ def test_importing_writes_nothing() -> None:
     assert done.stdout == ""
 
 
+#: Turns the x axis by a right angle, in a function that Numba compiles.
+ROTATION = """
+import numpy as np
+from tmesh.core.tensor.golden import cordic
+form, ones = cordic.CordicFormat(16), np.full(100_000, 1 << 20)
+_, angle = cordic.vector(0 * ones, ones, form)
+x, y = (part[0] for part in cordic.rotate(ones, 0 * ones, angle, form))
+"""
+
+
 @pytest.mark.slow
 def test_compiled_functions_work_without_a_place_to_keep_them() -> None:
-    program = (
-        "import numpy as np\nfrom tmesh_legacy.resident import levels\n"
-        "print(levels.levels(np.array([[0, 1], [1, 2]]), False, 3).tolist())"
-    )
+    program = f"{ROTATION}print(y > 0, abs(x) < 64)"
     environment = {"PATH": os.environ["PATH"], "HOME": "/dev/null"}
     done = subprocess.run(
         [sys.executable, "-c", program], env=environment, capture_output=True, text=True
     )
-    assert done.stdout.strip() == "[0, 0]", done.stderr
+    assert done.stdout.strip() == "True True", done.stderr
 
 
 def test_compiled_functions_are_kept_in_the_cache_folder(tmp_path: Path) -> None:
-    program = (
-        "import numpy as np, numba\nfrom tmesh_legacy.resident import levels\n"
-        "levels.levels(np.array([[0, 1], [1, 2]]), False, 3)\n"
-        "print(repr(numba.config.CACHE_DIR))"
-    )
+    program = f"import numba\n{ROTATION}print(repr(numba.config.CACHE_DIR))"
     environment = {"PATH": os.environ["PATH"], "TMESH_CACHE": str(tmp_path / "a cache")}
     done = subprocess.run(
         [sys.executable, "-c", program], env=environment, capture_output=True, text=True
     )
     assert done.stdout.strip() == "''", done.stderr  # the setting of others is as it was
-    assert list((tmp_path / "a cache" / "numba").rglob("levels.*levels*.nbi"))
+    assert list((tmp_path / "a cache" / "numba").rglob("cordic.*transform*.nbi"))

@@ -30,7 +30,7 @@ HOP = 0.01
 STAND_IN = StandIn()
 
 make_keys = functools.cache(KeySet.simulated)
-open_device = functools.cache(tmesh.open_device)
+open_core = functools.cache(tmesh.open_core)
 
 
 @functools.cache
@@ -40,7 +40,7 @@ def make_vote_keys(size: int, scheme: Scheme) -> VoteKeys:
 
 @functools.lru_cache(maxsize=256)
 def compute_value(reports: tuple[tuple[int, bytes], ...], agents: int, faults: int) -> Value:
-    return collapse(dict(reports), agents, faults, open_device("model")).verdict
+    return collapse(dict(reports), agents, faults, open_core("model")).verdict
 
 
 def make_long_value(agents: int = 100) -> Value:

@@ -12,13 +12,13 @@ from tmesh.consensus.streams.items import OPENING_HEAD, join_references
 from tmesh.consensus.streams.message import TickMessage, decode_message
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bitmasks import bitmap
-from tmesh.core.devices import open_device
+from tmesh.core.devices import open_core
 from tmesh.fusion import Point
 from tmesh.simulation.streams import Computer, StreamSimulation
 
 WHERE = StreamName.of("where", 10)
 
-open_model = functools.cache(lambda: open_device("model"))
+open_model = functools.cache(lambda: open_core("model"))
 derive_signer = functools.cache(lambda seed: Signer.simulated(0, seed))
 
 

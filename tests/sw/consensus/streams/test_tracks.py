@@ -17,7 +17,7 @@ from extras.robots.tests.poses.trails.worlds import World, mark_wrong
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamName
 from tmesh.consensus.streams.lineage import Lineage
-from tmesh.core.devices import open_device
+from tmesh.core.devices import open_core
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
 from tmesh_robots.poses.trails.frontend.backlog import TrailBacklog
 
@@ -47,7 +47,7 @@ class TrailSwarm(Swarm):
     def __init__(self, world, hertz, **options):
         super().__init__(world.robots, **options)
         self.world, self.stream, self.now = world, StreamName.of("poses", hertz), START
-        self._device = open_device("model", "ecpix5-trail")
+        self._device = open_core("model", "ecpix5-trail")
         self._replay, self._second = world.replay(range(START, world.steps)), 0
         self.launch(stream=self.stream)
 

@@ -298,11 +298,6 @@ def test_a_bad_argument_is_named(arguments, words):
         tmesh.glue(**{"certificates": [], "swarm": CHAIN.genesis} | arguments)
 
 
-def test_a_device_with_other_bits_is_refused():
-    with pytest.raises(tmesh.NotSupported, match="tensor engine"):
-        glue([], device=tmesh.open_device("model", "default"))
-
-
 def test_tolerated_liars_in_an_overlap_cost_no_other_agent_its_frame():
     swarm = SignedSwarm([range(30), range(16, 46)])
     certificates = [swarm.certify(0), swarm.certify(1, turned=[21, 22, 23])]

@@ -9,7 +9,7 @@ import pytest
 from tests.sw.core.tensor.test_tuned_matrices import COUNT, attempt, draw_states, draw_unitaries
 from tmesh import InvalidInput, density
 from tmesh.core.compiler import loading
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor import host
 from tmesh.core.tensor.golden import fixed
 
@@ -42,8 +42,8 @@ def draw_operands(name, count):
 
 @pytest.mark.parametrize("name", CALLS)
 def test_a_short_call_uses_a_kernel_only_after_a_long_call_has_loaded_it(name, plain_steps):
-    model, short = ModelDevice(), draw_operands(name, 3)
-    expected = attempt(GoldenDevice(), name, *short)
+    model, short = open_model(), draw_operands(name, 3)
+    expected = attempt(open_golden(), name, *short)
     model.entropy(np.eye(2) / 2)  # it loads the compiler, and other kernels
     loaded = set(loading.functions)
     assert attempt(model, name, *short) == expected
@@ -56,33 +56,25 @@ def test_a_short_call_uses_a_kernel_only_after_a_long_call_has_loaded_it(name, p
 
 
 def test_numpy_repeats_the_pairs_whose_careful_kernel_is_missing(plain_steps):
-    model = ModelDevice()
+    model = open_model()
     model.evolve_pairs(*draw_operands("evolve_pairs", COUNT))
     loaded = set(loading.functions)
     work = np.eye(4), density([[0, 0, 1]] * 2), [(0, 1)]
     outcome = attempt(model, "evolve_pairs", *work)
     assert plain_steps.called
     assert set(loading.functions) == loaded
-    assert outcome == attempt(GoldenDevice(), "evolve_pairs", *work)
+    assert outcome == attempt(open_golden(), "evolve_pairs", *work)
 
 
 def test_many_short_calls_on_pairs_load_their_kernel(plain_steps):
-    model, work = ModelDevice(), draw_operands("evolve_pairs", 1)
+    model, work = open_model(), draw_operands("evolve_pairs", 1)
     for _ in range(host.FEW_PAIR_CALLS + 5):
         model.evolve_pairs(*work)
     assert plain_steps.call_count == host.FEW_PAIR_CALLS
 
 
-def test_a_wrapper_of_the_commands_still_sees_a_short_call():
-    model = ModelDevice()
-    model.kron(*draw_operands("kron", COUNT))
-    with mock.patch.object(model, "run_command", wraps=model.run_command) as wrapper:
-        model.kron(*draw_operands("kron", 3))
-    assert wrapper.call_count == 1
-
-
 def test_an_operator_that_changes_in_place_is_checked_again():
-    model, (u, states, pairs) = ModelDevice(), draw_operands("evolve_pairs", 2)
+    model, (u, states, pairs) = open_model(), draw_operands("evolve_pairs", 2)
     model.evolve_pairs(u, states, pairs)
     u *= 1.1
     with pytest.raises(InvalidInput, match=r"^u must have a spectral norm of at most 1"):

@@ -10,12 +10,12 @@ from unittest import mock
 import numpy as np
 import pytest
 
-from tmesh import open_device
 from tmesh.core.compiler import emitting, loading
+from tmesh.core.tensor.tuned.compose import compose
 from tmesh.support import machine_code
 
 MATRIX_CALLS = """
-device = tmesh.open_device("model", tmesh.CoreConfig(f=14))
+device = tmesh.open_core("model")
 for count in (1, 300):
     a, u = tmesh.density([[0, 0, 1]] * count * 2), [np.eye(4)] * count
     x = device.conjugate(u, device.kron(*device.evolve(u[0], a[::2], a[1::2])))
@@ -25,17 +25,13 @@ for count in (1, 300):
 
 REQUEST = """
 from tmesh.core.devices.self_test import list_checks
-device = tmesh.open_device("model", "ecpix5-tensor")
+device = tmesh.open_core("model", "ecpix5-tensor")
 [weigh] = [check for check in list_checks(device.config) if check.name == "WEIGH"]
 assert weigh.run(device).is_right
 """
 
 
-#: Some programs open an older engine on purpose. Any other warning fails their test.
-PREAMBLE = """
-import logging, sys, numpy as np, tmesh
-logging.getLogger("tmesh.tiers").setLevel("ERROR")
-"""
+PREAMBLE = "import sys, numpy as np, tmesh\n"
 
 
 def run_python(program, **settings):
@@ -82,8 +78,9 @@ def test_a_filled_cache_has_the_kernels_of_all_matrix_calls(tmp_path):
 def test_settings_for_a_users_own_numba_code_leave_the_kernels_and_their_cache_alone(tmp_path):
     program = """
 import numba
+from tmesh_robots.units import find_units
 points = np.eye(3)
-assert tmesh.open_device("model").align_points(points, points).gap > 0.1
+assert find_units(tmesh.open_core("model")).align_points(points, points).gap > 0.1
 assert numba.config.DISABLE_JIT and numba.config.CACHE_LOCATOR_CLASSES
 """
     settings = {"NUMBA_DISABLE_JIT": "1", "NUMBA_CACHE_LOCATOR_CLASSES": "IPythonCacheLocator"}
@@ -102,7 +99,7 @@ def restart(tmp_path, monkeypatch):
         _, i, j, k = np.eye(4, dtype=int)[:, None] << 16
         compiler = mock.Mock(wraps=machine_code._compile_module)
         with mock.patch.object(machine_code, "_compile_module", compiler):
-            assert np.array_equal(open_device("model").run_compose(i, j), k)
+            assert np.array_equal(compose(i, j, 16)[0], k)
         return compiler.called
 
     return restart

@@ -4,7 +4,6 @@ import dataclasses
 import json
 import re
 
-import numpy as np
 import pytest
 
 import tmesh
@@ -12,12 +11,9 @@ from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.test_maps import World
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.support.errors import EngineError, TakenOver
-from tmesh_hw.boards import BOARDS
 
 WORLD = World(3, ["pad", "mast", "gate"])
 SEEN = [WORLD.sight(agent) for agent in range(3)]
@@ -26,62 +22,29 @@ SEEN = [WORLD.sight(agent) for agent in range(3)]
 TINY = dataclasses.replace(CONFIGS["ecpix5-map"], agents=2)
 
 
-def connect(assumed, built):
-    """Return a client for the configuration `assumed`, before an engine of another."""
-    engine = EngineModel(built)
-
-    def exchange(words, last, answers):
-        return np.concatenate(
-            list(map(engine.execute, np.split(words, np.flatnonzero(last)[:-1] + 1)))
-        )
-
-    return EngineClient(assumed, 1, exchange)
-
-
-@pytest.mark.parametrize("name", BOARDS)
-def test_the_identity_of_each_bitstream_names_its_configuration(name):
-    config = BOARDS[name].config
-    assert connect(tmesh.CoreConfig(link=config.link), config).recognise() == config
-
-
-@pytest.mark.parametrize("arithmetic", [1, 2, 3])
-def test_the_tensor_board_is_taken_for_no_other_in_any_arithmetic(arithmetic):
-    tensor = CONFIGS["ulx3s-tensor"].with_arithmetic(arithmetic)
-    client = connect(CONFIGS["ulx3s-tensor"], tensor)
-    assert client.recognise() == CONFIGS["ulx3s-tensor"]
-    client.identify(any_arithmetic=True)
-    assert client.config == tensor
-    for other in (CONFIGS["ulx3s-25f-map"], CONFIGS["ulx3s-25f-trail"]):
-        for assumed, built in ((tensor, other), (other, tensor)):
-            with pytest.raises(EngineError, match="the engine has"):
-                connect(assumed, built).identify(any_arithmetic=True)
-
-
-@pytest.mark.parametrize(
-    "config", ["ecpix5", "ecpix5-map", "ulx3s-85f-gossip", CONFIGS["board"].with_arithmetic(2)]
-)
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5-map", "ecpix5-trail"])
 def test_a_board_opens_without_its_configuration(config):
-    with ModelledBoard(config) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(config) as board, tmesh.open_core(board.device) as device:
         assert device.config == board.config
 
 
 def test_a_board_without_a_named_configuration_needs_its_own():
-    with ModelledBoard(tmesh.CoreConfig(gossip_lanes=2)) as board:
+    with ModelledBoard(dataclasses.replace(TINY, f=15)) as board:
         with pytest.raises(EngineError, match="none of the named configurations; config must be"):
-            tmesh.open_device(board.device)
-        tmesh.open_device(board.device, board.config).close()
+            tmesh.open_core(board.device)
+        tmesh.open_core(board.device, board.config).close()
 
 
 def test_a_takeover_and_a_restart_are_called_that():
-    with ModelledBoard() as board, tmesh.open_device(board.device, timeout=0.5) as first:
-        with tmesh.open_device(board.device) as second:
+    with ModelledBoard() as board, tmesh.open_core(board.device, timeout=0.5) as first:
+        with tmesh.open_core(board.device) as second:
             with pytest.raises(TakenOver, match="another host has taken the board over"):
-                first.counters()
-            second.counters()
-        first.reconnect()
+                first.connection.counters()
+            second.connection.counters()
+        first.connection.reconnect()
         board.restart()
         with pytest.raises(tmesh.LinkError, match="the board has restarted"):
-            first.counters()
+            first.connection.counters()
 
 
 @pytest.mark.parametrize(
@@ -89,18 +52,18 @@ def test_a_takeover_and_a_restart_are_called_that():
     [
         ("ecpix5-map", set()),
         (TINY, {"capacity"}),
-        ("ecpix5", {"unsupported"}),
-        (CONFIGS["board"].with_arithmetic(3), {"unsupported"}),
+        ("ecpix5-tensor", {"unsupported"}),
+        ("ecpix5-trail", {"unsupported"}),
     ],
-    ids=["fitting", "too small", "another arithmetic", "no geometry unit"],
+    ids=["fitting", "too small", "tensor engine", "no geometry unit"],
 )
 def test_a_collapse_credits_a_board_only_with_the_commands_that_it_got(config, causes):
     reports = {agent: encode_evidence(seen, agent) for agent, seen in enumerate(SEEN)}
-    with ModelledBoard(config) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(config) as board, tmesh.open_core(board.device) as device:
         fused = collapse(reports, 3, 0, device)
     expected = tmesh.fuse(SEEN, 0)
     assert (fused.verdict, fused.operations) == (expected.verdict, expected.operations)
-    assert set(device.fallbacks) == causes
+    assert {fused.fallback} - {""} == causes
     assert any(fused.host_operations.values()) == bool(causes)
     on_board = {block: n - fused.host_operations[block] for block, n in fused.operations.items()}
     assert (on_board["kronecker"] > 0) == (Command.ALIGN in board.commands)
@@ -129,6 +92,6 @@ def test_run_and_fuse_say_what_the_model_computed(tmp_path, capsys):
 
 def test_fuse_takes_the_configuration_that_a_board_tells():
     wind = [tmesh.Direction([0, 3, 4])]
-    with ModelledBoard("ecpix5") as board:
+    with ModelledBoard("ecpix5-map") as board:
         fused = tmesh.fuse(wind, device=board.device)
-    assert fused.verdict == tmesh.fuse(wind, config="ecpix5").verdict
+    assert fused.verdict == tmesh.fuse(wind, config="ecpix5-map").verdict

@@ -1,7 +1,5 @@
 """`tmesh.open_core` computes each call on the engine or raises, and serves the protocol too."""
 
-import inspect
-
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
@@ -10,7 +8,7 @@ from scipy.stats import unitary_group
 import tmesh
 from tests.sw.consensus.teams.sections import SignedSwarm
 from tmesh import InvalidInput, NotSupported
-from tmesh.fusion import check_device, collapse, encode_evidence
+from tmesh.fusion import collapse, encode_evidence
 
 U = unitary_group.rvs(4, random_state=1)
 A = np.array([[0.7, 0.2 - 0.1j], [0.2 + 0.1j, 0.3]])
@@ -48,12 +46,6 @@ def chip():
         yield core
 
 
-def test_a_core_has_only_the_tensor_calls_its_counters_and_close():
-    members = {name for name in dir(tmesh.open_core()) if not name.startswith("_")}
-    assert members == {*CALLS, "info", "cycles", "saturations", "close"}
-    assert "repeats" in inspect.signature(tmesh.TensorEngine.evolve_pairs).parameters
-
-
 @pytest.mark.parametrize("name", CALLS)
 def test_each_call_takes_cycles_on_a_bare_verilator_and_has_the_bits_of_model(name, chip):
     call, expected = CALLS[name]
@@ -66,16 +58,17 @@ def test_each_call_takes_cycles_on_a_bare_verilator_and_has_the_bits_of_model(na
 
 @pytest.mark.parametrize("name", ["eigvalsh", "eigh", "entropy"])
 @pytest.mark.parametrize("size", [3, 8])
-def test_a_spectrum_that_no_engine_solves_is_refused_by_model_too(name, size, chip):
-    for core in chip, tmesh.open_core():
-        with pytest.raises(NotSupported, match=f"sizes 2 and 4, not {size}"):
-            getattr(core, name)(np.eye(size) / size)
+def test_a_spectrum_that_no_engine_solves_is_refused_by_the_chip(name, size, chip):
+    with pytest.raises(NotSupported, match=f"sizes 2 and 4, and only model {size}"):
+        getattr(chip, name)(np.eye(size) / size)
 
 
 @pytest.mark.parametrize(("states", "operators"), [(2049, 1), (2, 257)])
 def test_a_call_beyond_the_memory_raises_and_leaves_the_core_usable(states, operators, chip):
     gates = unitary_group.rvs(4, size=operators, random_state=2)
-    with pytest.raises(NotSupported, match="needs over 2,048 states or 256 different operators"):
+    with pytest.raises(
+        NotSupported, match=r"needs (2,049 states|257 operators), and .* room for 2"
+    ):
         chip.evolve_pairs(gates, [A] * states, [(0, 1)] * operators)
     np.testing.assert_allclose(chip.evolve_pairs(U, [A, B], [(0, 1)]), HALVES, atol=3e-4)
 
@@ -86,14 +79,8 @@ def test_a_hyperedge_of_no_weight_is_bad_input_and_no_lack_of_room(chip):
         chip.evolve_hyperedges([(projector, (0, 1))], [np.diag([0, 1])] * 3, [(0, 1, 2)])
 
 
-@pytest.mark.parametrize("engine", ["default", "ecpix5", "ulx3s-25f-trail"])
-def test_an_engine_without_the_tensor_pipeline_is_refused_before_it_is_built(engine):
-    with pytest.raises(NotSupported, match="open_core needs a present tensor engine"):
-        tmesh.open_core("verilator", engine)
-
-
 @pytest.mark.parametrize(
-    "arguments", [{"device": "reference"}, {"device": 4}, {"engine": "large"}, {"trace": "a.vcd"}]
+    "arguments", [{"device": "reference"}, {"device": 4}, {"engine": "ecpix5"}, {"trace": "a.vcd"}]
 )
 def test_a_bad_argument_is_refused(arguments):
     with pytest.raises(InvalidInput):
@@ -106,7 +93,6 @@ def test_a_transaction_runs_on_the_chip(chip):
     assert fused.commits("land")
     assert chip.cycles > before
     assert not any(fused.host_operations.values())
-    check_device("transaction", chip)
 
 
 def test_frames_on_a_core_equal_those_of_a_bare_fusion(chip):
@@ -123,13 +109,14 @@ def test_frames_on_a_core_equal_those_of_a_bare_fusion(chip):
 
 
 @pytest.mark.slow
-def test_the_chip_composes_the_rotations_of_a_large_mesh_itself(chip, caplog):
+def test_a_wide_mesh_is_no_fallback(chip, caplog):
     truth = Rotation.random(66, random_state=4)
     pairs = np.array([(i, (i + step) % 66) for i in range(66) for step in (1, 2)])
     turns = truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
     solution = tmesh.find_frames(pairs, turns, device=chip)
     assert solution.granted.all()
     assert not caplog.records
+    assert solution.host_operations["kronecker"] == 0 < solution.operations["kronecker"]
     on_model = tmesh.find_frames(pairs, turns)
     np.testing.assert_array_equal(solution.frames.as_quat(), on_model.frames.as_quat())
 

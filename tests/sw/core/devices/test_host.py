@@ -2,19 +2,16 @@
 
 import subprocess
 import sys
+from unittest import mock
 
 import numpy as np
 import pytest
 
 import tmesh
-from tmesh.core.config import core_config
-from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.devices.golden_engine import EngineModel
-from tmesh.core.devices.engine import device_info
+from tests.sw.cores import open_modelled
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.tensor import norms
-from tmesh.core.tensor.golden.reference import dagger, partial_swap
+from tmesh.core.tensor.golden.reference import dagger
 
 
 def random_matrices(count, n):
@@ -52,74 +49,37 @@ def test_valid_operands_reach_no_lapack(monkeypatch):
     pure, projector = u[:, :, :1] @ dagger(u[:, :, :1]), u[:, :, :3] @ dagger(u[:, :, :3])
     qubits = np.linalg.qr(random_matrices(20, 2))[0]
     monkeypatch.setattr("numpy.linalg._linalg._umath_linalg", None)  # NumPy's way to LAPACK
-    with tmesh.open_device("model") as dev:
+    with tmesh.open_core("model") as dev:
         np.testing.assert_allclose(dev.entropy(pure), 0, atol=2e-3)
         np.testing.assert_allclose(dev.eigvalsh(1.9 * projector)[:, 1:], 1.9, atol=1e-3)
         np.testing.assert_allclose(dev.conjugate(projector, pure), pure, atol=1e-3)
         np.testing.assert_allclose(dev.kron(qubits, qubits)[0], np.kron(*qubits[[0, 0]]), atol=1e-3)
 
 
-class CountingDevice(EngineDevice):
-    """The model of the engine behind packets; counts round trips."""
-
-    def __init__(self, config="default"):
-        super().__init__(config)
-        self.engine, self.round_trips = EngineModel(core_config(config), 0), 0
-        self._client = EngineClient(self.config, 1, self._exchange)
-
-    @property
-    def info(self):
-        return device_info("counting", self.config, None, "")
-
-    def _exchange(self, words, last, answers):
-        self.round_trips += 1
-        packets = np.split(words, np.flatnonzero(last)[:-1] + 1)
-        return np.concatenate([self.engine.execute(packet) for packet in packets])
-
-
-def test_a_round_without_saturation_takes_one_round_trip():
-    dev = CountingDevice()
-    dev.load([[0, 0, 0.5], [0, 0, 0.2]])
-    dev.update([0], [[1]])
-    before = dev.round_trips
-    for _ in range(10):
-        dev.update([0], [[1]])
-    assert dev.round_trips - before == 10
-
-
 def test_an_engine_with_the_command_spectra_gets_the_triangles():
-    dev, model = CountingDevice("ecpix5-map"), tmesh.open_device("model", "ecpix5-map")
-    dev._client.identify()
+    dev, model = open_modelled("ecpix5-map"), tmesh.open_core("model", "ecpix5-map")
     x = random_matrices(150, 4)
     x = x @ dagger(x) / np.sum(np.abs(x) ** 2, axis=(1, 2), keepdims=True)
-    before = dev.round_trips
-    assert np.array_equal(dev.eigvalsh(x), model.eigvalsh(x))
-    assert np.array_equal(dev.entropy(x), model.entropy(x))
-    assert dev.eigvalsh(x[:0]).shape == (0, 4)
-    assert dev.round_trips - before == 2
+    client = dev.connection.client
+    with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
+        assert np.array_equal(dev.eigvalsh(x), model.eigvalsh(x))
+        assert np.array_equal(dev.entropy(x), model.entropy(x))
+        assert dev.eigvalsh(x[:0]).shape == (0, 4)
+    assert exchange.call_count == 2
 
 
 def test_saturations_are_counted_like_the_model_does():
-    """One GOSSIP has one flag for many vectors, and matrices move the engine's counter, too.
-    No valid operand saturates, so these go past the checks."""
-    counts, pairs = [], np.array([[0, 1], [2, 3], [4, 5]])
+    """No valid operand saturates, so these go past the checks."""
     huge = np.full((2, 4, 4, 2), 120_000)
-    for dev in (CountingDevice(), tmesh.open_device("model")):
-        counts.append([])
-        for _ in range(2):
-            dev.load(np.full((6, 3), 0.57))
-            dev.gossip(pairs, partial_swap(0.3))
-            dev.run_command(Opcode.CONJUGATE, huge, huge)
-            counts[-1].append(dev.saturations)
-            dev._open_store()._gossip(pairs, np.ones((8, 16)), True)
-            counts[-1].append(dev.saturations)
-    assert counts[0] == counts[1] == [2, 8, 10, 16]
+    for dev in open_modelled(), tmesh.open_core("model"):
+        dev.run_command(Opcode.KRON, None, huge)
+        assert dev.saturations == 2
 
 
 def test_opening_the_model_imports_no_other_device() -> None:
-    program = "import sys, tmesh; tmesh.open_device('model'); print(*sys.modules)"
+    program = "import sys, tmesh; tmesh.open_core('model'); print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    others = ("client", "engine", "link", "netlist", "reference", "verilator")
+    others = ("client", "link", "netlist", "verilator")
     unwanted = (*(f"tmesh.core.devices.{name}" for name in others), "tmesh.core.link", "tmesh_")
-    assert "tmesh.core.devices.model" in loaded
+    assert "tmesh.core.devices.software" in loaded
     assert [name for name in loaded if name.startswith(unwanted)] == []

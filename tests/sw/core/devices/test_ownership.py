@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from tests.sw.modelled_board import ModelledBoard
-from tmesh import open_device
+from tmesh import open_core
 from tmesh.core.link import SerialTransport
 from tmesh.support.errors import LinkError
 
@@ -24,7 +24,7 @@ QUBITS = np.array([np.diag([0.75, 0.25]), np.eye(2) / 2])
 
 @pytest.fixture
 def device():
-    with ModelledBoard("ecpix5-tensor") as board, open_device(board.device) as opened:
+    with ModelledBoard("ecpix5-tensor") as board, open_core(board.device) as opened:
         yield opened
 
 
@@ -60,9 +60,9 @@ def test_a_forked_process_is_refused_once_the_owner_has_carried_on(device):
 def test_a_worker_may_be_the_only_user_until_its_parent_reconnects(device):
     check_swap(device)
     run_forked(lambda: [check_swap(device) for _ in range(3)])
-    with pytest.raises(LinkError, match=r"belongs to process .* reconnect"):
+    with pytest.raises(LinkError, match=r"belongs to process .* open the core again"):
         check_swap(device)
-    device.reconnect()
+    device.connection.reconnect()
     check_swap(device)
 
 
@@ -107,9 +107,9 @@ def test_of_several_workers_one_gets_its_own_answers_and_the_others_none(device)
 
 def test_a_failed_takeover_leaves_the_board_to_its_owner(device):
     def fail():
-        device.link._open = Mock(side_effect=OSError("the port is locked"))
+        device.connection.link._open = Mock(side_effect=OSError("the port is locked"))
         with pytest.raises(LinkError, match="locked"):
-            device.reconnect()
+            device.connection.reconnect()
 
     run_forked(fail)
     check_swap(device)
@@ -122,12 +122,12 @@ def test_a_worker_that_only_closes_the_device_leaves_it_to_its_parent(device):
 
 def test_a_forked_process_may_reopen_a_closed_device(device):
     device.close()
-    run_forked(device.reconnect)
+    run_forked(device.connection.reconnect)
 
 
 @pytest.mark.parametrize("duplicate", [copy.copy, copy.deepcopy, pickle.dumps])
 def test_neither_a_board_nor_its_link_can_be_copied(device, duplicate):
-    for original in device, device.link:
+    for original in device, device.connection, device.connection.link:
         with pytest.raises(LinkError, match="cannot be copied"):
             duplicate(original)
     check_swap(device)

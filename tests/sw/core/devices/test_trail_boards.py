@@ -16,6 +16,7 @@ from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
 from tmesh_robots.simulation.flights import draw_flight
+from tmesh_robots.units import find_units
 
 pytestmark = pytest.mark.slow
 
@@ -40,9 +41,12 @@ def _name_the_board(monkeypatch):
     ids=["fitting", "too small"],
 )
 def test_a_fusion_credits_the_host_with_its_work(config, causes):
-    with ModelledBoard(config) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(config) as board, tmesh.open_core(board.device) as device:
         fused = tmesh.fuse(TRAILS, device=device)
-    assert (fused.verdict, set(device.fallbacks)) == (tmesh.fuse(TRAILS).verdict, causes)
+    assert (fused.verdict, set(find_units(device).fallbacks)) == (
+        tmesh.fuse(TRAILS).verdict,
+        causes,
+    )
     on_host, has_relaxed = fused.host_operations, Command.RELAX in board.commands
     assert has_relaxed == (config is SMALL)
     assert on_host["mac"] == (0 if has_relaxed else fused.operations["mac"])
@@ -76,5 +80,5 @@ def test_a_node_warns_of_a_large_swarm_but_not_of_the_eigenvalues(tmp_path, capl
 
     with ModelledBoard(config) as board:
         run_swarm(make_swarm(tmp_path, 3), board.device, work)
-    warning = f"{board.device} cannot hold a job: `model` fuses in its place"
+    warning = f"{board.device} lacks the room, or a number overflows, so `model` fuses in its place"
     assert list_warnings(caplog) == [warning] * (1 - jobs)

@@ -8,20 +8,21 @@ import sys
 import numpy as np
 import pytest
 
-from tmesh.core.config import CoreConfig
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.config import DEFAULT_ENGINE, CoreConfig
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
+from tmesh.core.tensor import packing
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh_legacy.sweeps.unit_model import unpack_qubits
+from tmesh_robots.units import find_units, open_golden_poses
 
 FORMATS = range(8, 17)
 
 
-def compare(config, call):
+def compare(config, call, open_plain=open_golden):
     """Assert that `call` gives the same on both devices. Return the number of saturations."""
-    golden, tuned = GoldenDevice(config), ModelDevice(config)
+    golden, tuned = open_plain(config), open_model(config)
     expected, got = call(golden), call(tuned)
     if dataclasses.is_dataclass(expected):
         expected, got = dataclasses.astuple(expected), dataclasses.astuple(got)
@@ -31,6 +32,17 @@ def compare(config, call):
         np.testing.assert_array_equal(a, b, strict=True)
     assert tuned.saturations == golden.saturations
     return golden.saturations
+
+
+def compare_poses(f, call):
+    """Do the work of `compare` for a `call` on the units for poses."""
+    return compare(CoreConfig(f=f), lambda core: call(find_units(core)), open_golden_poses)
+
+
+def unpack_qubits(vectors, f):
+    """Return the matrices (..., 2, 2, 2) whose ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁ are `vectors`."""
+    z, re, im = np.moveaxis(vectors, -1, 0)
+    return packing.expand(np.stack([2 ** (f - 1) + z, 2 ** (f - 1) - z, re, im], axis=-1), 2)
 
 
 def draw_operands(rng, f, count, *shape):
@@ -71,14 +83,13 @@ def draw_sets(rng, f, sizes):
 
 
 @pytest.mark.parametrize("f", FORMATS)
-@pytest.mark.parametrize("arithmetic", [1, 2])
 @pytest.mark.parametrize("opcode", sorted(SPECTRAL), ids=lambda opcode: opcode.name)
-def test_the_eigensolver_gives_the_golden_bits(opcode, arithmetic, f):
-    rng = np.random.default_rng([f, arithmetic, opcode])
+def test_the_eigensolver_gives_the_golden_bits(opcode, f):
+    rng = np.random.default_rng([f, 2, opcode])
     diagonals = np.zeros((200, 4, 4, 2), dtype=np.int64)  # equal eigenvalues test the sort
     diagonals[:, range(4), range(4), 0] = rng.choice(draw_operands(rng, f, 2), (200, 4))
     x = np.concatenate([draw_operands(rng, f, 201, 4, 4, 2), diagonals])
-    config = CoreConfig(f=f, arithmetic=arithmetic)
+    config = CoreConfig(f=f)
     assert 0 < compare(config, lambda device: device.run_command(opcode, None, x)) < len(x) * 0.8
 
 
@@ -87,7 +98,7 @@ def test_the_eigensolver_takes_any_batch(shape):
     x = np.random.default_rng(0).integers(-9999, 9999, (*shape, 4, 4, 2))
     x.flags.writeable = False
     for operands in (x, np.asfortranarray(x), x.astype(np.int32)):
-        compare("default", lambda d, x=operands: d.run_command(Opcode.EIGENVECTORS_4, None, x))
+        compare(DEFAULT_ENGINE, lambda d, x=operands: d.run_command(Opcode.EIGENVECTORS_4, None, x))
 
 
 @pytest.mark.parametrize("number", [1 << 17, -(1 << 17) - 1, 1 << 32])
@@ -95,10 +106,10 @@ def test_the_eigensolver_refuses_numbers_beyond_its_format(number):
     x = np.zeros((3, 4, 4, 2), dtype=np.int64)
     x[2, 3, 0, 1] = number
     with pytest.raises(InvalidInput, match=f"x holds {number}"):
-        ModelDevice().run_command(Opcode.EIGENVALUES_4, None, x)
+        open_model().run_command(Opcode.EIGENVALUES_4, None, x)
 
 
-@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map"])
+@pytest.mark.parametrize("config", [DEFAULT_ENGINE, CoreConfig(f=14), "ecpix5-map"])
 @pytest.mark.parametrize("n", [2, 4])
 @pytest.mark.parametrize("name", ["eigh", "eigvalsh"])
 def test_eigh_and_eigvalsh_give_the_golden_numbers(name, n, config):
@@ -129,24 +140,25 @@ def test_eigh_accepts_and_refuses_the_same_matrices_as_the_exact_checks(n):
             return str(error)
 
     matrices = [*near_limit, *skewed, *spoiled, *draw_hermitian(rng, 20, n, 3.2)]
-    outcomes = [attempt(ModelDevice("ecpix5-map"), x) for x in matrices]
-    assert outcomes == [attempt(GoldenDevice("ecpix5-map"), x) for x in matrices]
+    outcomes = [attempt(open_model("ecpix5-map"), x) for x in matrices]
+    assert outcomes == [attempt(open_golden("ecpix5-map"), x) for x in matrices]
     assert 50 < sum(isinstance(outcome, str) for outcome in outcomes) < 200
 
 
 def test_a_configuration_without_eigenvectors_refuses_eigh():
     with pytest.raises(NotSupported, match="no eigenvectors"):
-        ModelDevice("sim-eigen").eigh(np.eye(4))
+        open_model("ecpix5-trail").eigh(np.eye(4))
 
 
-@pytest.mark.parametrize(("f", "qubits"), [(8, 3), (14, 1), (16, 3), (16, 5)])
+@pytest.mark.parametrize("qubits", [1, 3, 5])
 @pytest.mark.parametrize("length", [0.5, 1, 1.3])
-def test_sweeps_of_density_matrices_give_the_golden_bits(length, f, qubits):
+def test_sweeps_of_density_matrices_give_the_golden_bits(length, qubits):
+    f = 16
     rng = np.random.default_rng(f)
     links = draw_links(rng, 50, 3, lambda count: draw_units(rng, f, count, 4))
     states = unpack_qubits((draw_units(rng, f - 1, 50, qubits, 3) * length).astype(int), f)
     couplings = draw_units(rng, f, 4, 2)
-    saturations = compare(CoreConfig(f=f), lambda d: d.run_sweeps(states, links, couplings))
+    saturations = compare(DEFAULT_ENGINE, lambda d: d.run_sweeps(states, links, couplings))
     assert saturations or length <= 1
 
 
@@ -154,7 +166,7 @@ def test_sweeps_of_matrices_that_are_not_hermitian_give_the_golden_bits():
     rng = np.random.default_rng(0)
     links = draw_links(rng, 10, 2, lambda count: draw_units(rng, 16, count, 4))
     states, couplings = rng.integers(0, 1 << 15, (10, 3, 2, 2, 2)), draw_units(rng, 16, 2, 2)
-    compare("default", lambda device: device.run_sweeps(states, links, couplings))
+    compare(DEFAULT_ENGINE, lambda device: device.run_sweeps(states, links, couplings))
 
 
 @pytest.mark.parametrize("f", [8, 14, 16])
@@ -162,7 +174,7 @@ def test_sweeps_of_unit_axes_give_the_golden_bits(f):
     rng = np.random.default_rng(f)
     links = draw_links(rng, 50, 6, lambda count: draw_units(rng, f, count, 4))
     axes, couplings = draw_units(rng, f, 50, 3, 3), draw_units(rng, f, 20, 2)
-    assert not compare(CoreConfig(f=f), lambda d: d.run_pauli_sweeps(axes, links, couplings))
+    assert not compare_poses(f, lambda d: d.run_pauli_sweeps(axes, links, couplings))
 
 
 @pytest.mark.parametrize("f", FORMATS)
@@ -172,7 +184,7 @@ def test_sweeps_of_extreme_operands_give_the_golden_bits(f):
         axes = draw_operands(rng, f, 40, 3, 3)
         links = draw_links(rng, 200, 2, lambda m: rng.permutation(draw_operands(rng, f, m // 5, 4)))
         operands = (axes, links, couplings)
-        clipped += compare(CoreConfig(f=f), lambda d, x=operands: d.run_pauli_sweeps(*x))
+        clipped += compare_poses(f, lambda d, x=operands: d.run_pauli_sweeps(*x))
     assert clipped
 
 
@@ -180,7 +192,7 @@ def test_sweeps_of_extreme_operands_give_the_golden_bits(f):
 def test_compose_gives_the_golden_bits(f):
     rng = np.random.default_rng(f)
     a, b = (rng.permutation(draw_operands(rng, f, 1000, 4)) for _ in range(2))
-    assert 0 < compare(CoreConfig(f=f), lambda device: device.run_compose(a, b)) < len(a)
+    assert 0 < compare_poses(f, lambda device: device.run_compose(a, b)) < len(a)
 
 
 @pytest.mark.parametrize("f", FORMATS)
@@ -190,17 +202,17 @@ def test_align_gives_the_golden_bits(f):
     a, b = (draw_operands(rng, f, len(weights) // 5 + 1, 3)[: len(weights)] for _ in range(2))
     for other in (b, a, ~a):
         operands = (a, other, weights, starts)
-        assert 0 < compare(CoreConfig(f=f), lambda d, x=operands: d.run_align(*x)) < 1200
+        assert 0 < compare_poses(f, lambda d, x=operands: d.run_align(*x)) < 1200
 
 
 def test_empty_batches_give_empty_results():
     none, axes = np.zeros((0, 4), dtype=np.int64), np.ones((2, 3, 3), dtype=np.int64)
     links = ColouredLinks(none[:, :2], none, none[:, 0])
     states = unpack_qubits(axes, 16)
-    compare("default", lambda device: device.run_sweeps(states, links, axes[0, :, :2]))
-    compare("default", lambda device: device.run_compose(none, none))
-    compare("default", lambda device: device.run_align(none[:, :3], none[:, :3], none[:, 0], [0]))
-    compare("default", lambda device: device.run_pauli_sweeps(axes, links, axes[0, :, :2]))
+    compare(DEFAULT_ENGINE, lambda device: device.run_sweeps(states, links, axes[0, :, :2]))
+    compare_poses(16, lambda device: device.run_compose(none, none))
+    compare_poses(16, lambda device: device.run_align(none[:, :3], none[:, :3], none[:, 0], [0]))
+    compare_poses(16, lambda device: device.run_pauli_sweeps(axes, links, axes[0, :, :2]))
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ from tests.sw.core.tensor.test_driver import (
     draw_unitaries,
 )
 from tests.sw.modelled_board import ModelledBoard
-from tmesh import open_device
+from tmesh import open_core
 from tmesh.core.compiler import tracing
 from tmesh.core.isa.commands import Command
 from tmesh.core.tensor.channel import TensorChannel, cut_packets
@@ -36,13 +36,13 @@ def test_threads_that_share_a_device_get_their_own_results(name):
         config = SMALL
         if name == "board":
             name, config = stack.enter_context(ModelledBoard(LARGE)).device, LARGE
-        with open_device(name, config) as device, ThreadPoolExecutor(4) as pool:
+        with open_core(name, config) as device, ThreadPoolExecutor(4) as pool:
             results = list(pool.map(lambda job: device.evolve_pairs(*job), jobs))
     np.testing.assert_equal(results, [GOLDEN.evolve_pairs(*job) for job in jobs])
 
 
 def test_a_used_model_can_be_pickled():
-    device = open_device("model")
+    device = open_core("model")
     device.purity(np.eye(2) / 2)
     assert pickle.loads(pickle.dumps(device)).purity(np.eye(2) / 2) == 0.5
 
@@ -51,7 +51,7 @@ def test_threads_that_share_a_batch_give_the_golden_bits(monkeypatch):
     monkeypatch.setenv("TMESH_THREADS", "3")
     monkeypatch.setattr(tracing, "ROWS_PER_JOB", 16)
     monkeypatch.setattr(programs, "ROWS_PER_JOB", 64)
-    rng, device = np.random.default_rng(0), open_device("model", SMALL)
+    rng, device = np.random.default_rng(0), open_core("model", SMALL)
     u, a, pairs = draw_unitaries(rng, 301), draw_states(rng, 301), draw_pairs(rng, 301, 301)
     for name, *operands in [
         ("eigh", draw_states(rng, 301, 4)),
@@ -74,8 +74,8 @@ def test_a_bad_number_of_threads_fails_no_large_batch(monkeypatch):
 def test_a_callers_own_packets_leave_no_stale_operators_in_use():
     rng = np.random.default_rng(0)
     job = draw_unitaries(rng, 4), draw_states(rng, 4), draw_pairs(rng, 4, 4)
-    with ModelledBoard(LARGE) as board, open_device(board.device, LARGE) as device:
+    with ModelledBoard(LARGE) as board, open_core(board.device, LARGE) as device:
         device.evolve_pairs(*job)
-        other = TensorChannel(device._client.send_requests, device.config.link)
+        other = TensorChannel(device.connection.client.send_requests, device.config.link)
         other.exchange(cut_packets(Command.PUT_OPERATORS, np.zeros((32, 4), int)))
         np.testing.assert_equal(device.evolve_pairs(*job), GOLDEN.evolve_pairs(*job))

@@ -3,19 +3,22 @@
 import re
 from pathlib import Path
 
+import numpy as np
+
+from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa import packets, tables
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Status
-from tmesh_legacy.sim.engine_packets import engine_config
+from tmesh.core.tensor.commands import build_argument
 from tmesh_sim.engine_packets import packet
+from tmesh_sim.tensor_packets import build_packet
 
 ROOT = Path(__file__).parents[4]
-PAGES = "docs/reference/packets.md", "extras/legacy/tmesh_legacy/FORMATS.md"
 
 
 def test_documented_tables_are_those_of_the_code() -> None:
-    text = "".join((ROOT / page).read_text(encoding="utf-8") for page in PAGES)
+    text = (ROOT / "docs/reference/packets.md").read_text(encoding="utf-8")
     for table in tables.of_packets():
         if table.startswith("| command |"):  # the page groups these rows by engine
             shown = re.findall(r"(?m)^\| [A-Z_]+ \| 0x.*", text)
@@ -24,29 +27,25 @@ def test_documented_tables_are_those_of_the_code() -> None:
             assert table in text, f"docs/reference/packets.md does not have\n{table}"
 
 
-def test_slots_fit_a_bundle() -> None:
-    assert sum(packets.SLOT.values()) <= packets.SLOT_STRIDE
-    for lanes in (1, 2, 3):
-        assert lanes * packets.SLOT_STRIDE <= packets.bundle_bits(lanes)
-
-
 def test_a_bad_command_is_refused_and_changes_nothing() -> None:
     """One of each kind, on the model; the benches hold the engine to the model's replies."""
-    config = engine_config(16, 1)
+    config = CONFIGS["ecpix5-tensor"]
     model = EngineModel(config)
-    model.execute(packet(config, Command.WRITE_STATE, 2, [1, 2, 3, 0]))
-    before = model.resident.states.copy()
+    store = build_packet(config, Command.PUT_STATES, np.array([[1, 2, 3, 4]]))
+    other = build_packet(config, Command.PUT_STATES, np.full((1, 4), 9))
+    read = packet(config, Command.GET_STATES, build_argument(1))
+    model.execute(store)
+    before = model.execute(read)
     for status, words in (
         (Status.UNKNOWN_COMMAND, packet(config, 0x55, 0)),
+        (Status.UNKNOWN_COMMAND, packet(config, 0x10, 0)),  # a retired one
         (Status.BAD_VERSION, packet(config, Command.RESET, 0, version=0)),
-        (Status.BAD_LENGTH, packet(config, Command.WRITE_STATE, 2, [9, 9])),
-        (Status.BAD_LENGTH, packet(config, Command.WRITE_STATE, 2, [9] * 6)),
-        (Status.BAD_LENGTH, packet(config, Command.READ_STATE, 2, [9, 9])),
-        (Status.BAD_ADDRESS, packet(config, Command.WRITE_STATE, config.rows, [9, 9, 9, 0])),
-        (Status.BAD_ADDRESS, packet(config, Command.GOSSIP, config.operators, [0, 0])),
-        (Status.BAD_VALUE, packet(config, Command.WRITE_STATE, 2, [1 << 17, 0, 0, 0])),
+        (Status.BAD_LENGTH, other[:-1]),
+        (Status.BAD_LENGTH, np.vstack([other, other[-1:]])),
+        (Status.BAD_LENGTH, packet(config, Command.RESET, 0, [9, 9])),
+        (Status.BAD_ADDRESS, packet(config, Command.IDENTIFY, 3)),
     ):
         words[0, 0] |= 7 << 16
         reply = model.execute(words).reshape(-1)[:6].view(packets.REPLY)[0]
         assert (reply["status"], reply["tag"]) == (status, 7)
-        assert (model.resident.states == before).all()
+        assert np.array_equal(model.execute(read), before)

@@ -23,6 +23,7 @@ from tmesh.simulation.swarm import Scenario
 from tmesh.simulation.swarm.stream_world import StreamWorld
 from tmesh.support.errors import LinkError, NotSupported
 from tmesh_robots.sim.relax_operands import draw_operands
+from tmesh_robots.units import find_units
 
 SMALL = dataclasses.replace(
     CONFIGS["zynq7020-trail"], relax_lanes=2, relax_movers=1, iterative=True
@@ -77,14 +78,14 @@ def test_a_word_with_its_length_precedes_each_packet():
 def test_the_error_for_a_missing_pynq_names_the_extra(name, monkeypatch):
     monkeypatch.setitem(sys.modules, "pynq", None)
     with pytest.raises(NotSupported, match=r"needs pynq: env -u BOARD .*\[pynq\]"):
-        tmesh.open_device(name)
+        tmesh.open_core(name)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("config", [CONFIGS["ecpix5-tensor"]])
 def test_the_gossip_on_a_kria_gets_the_certificate_of_the_model(soc, name, config):
     gossip = Scenario.find("gossip")
-    with tmesh.open_device(name) as device:
+    with tmesh.open_core(name) as device:
         assert device.config == config
         result = tmesh.run(gossip, device)
     expected = tmesh.run(gossip.varied(device="model"))
@@ -115,9 +116,9 @@ def test_a_short_mission_gets_the_certificates_of_the_model(soc, name, monkeypat
     tmesh.run(mission)
     expected, certificates = certificates, []
     assert {is_tracked for _, is_tracked in expected} == {False, True}
-    with tmesh.open_device(name) as device:
+    with tmesh.open_core(name) as device:
         tmesh.run(mission, device)
-        assert not device.fallbacks
+        assert not find_units(device).fallbacks
     assert certificates == expected
 
 
@@ -132,7 +133,7 @@ def test_check_board_passes_every_command(soc, name, capsys):
 
 @pytest.mark.slow
 def test_a_call_is_one_transfer_that_may_outlast_the_timeout(soc, name):
-    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+    with tmesh.open_core(name, timeout=TIMEOUT) as device:
         transfers, start, cycles = soc.transfers, soc.monotonic(), soc.cycles
         reported = device.cycles
         assert RELAX.run(device, 64).is_right
@@ -145,7 +146,7 @@ def test_a_call_is_one_transfer_that_may_outlast_the_timeout(soc, name):
 @pytest.mark.slow
 def test_a_long_exchange_is_split_between_packets(soc, name, monkeypatch):
     monkeypatch.setattr(dma, "TRANSFER_WORDS", 50)
-    with tmesh.open_device(name) as device:
+    with tmesh.open_core(name) as device:
         assert RELAX.run(device).is_right
     assert soc.transfers > 10
 
@@ -182,7 +183,7 @@ def press_control_c(sender, receiver):
     ],
 )
 def test_the_device_works_after_a_failed_transfer(soc, name, fault, error, message):
-    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+    with tmesh.open_core(name, timeout=TIMEOUT) as device:
         assert RELAX.run(device).is_right
         for following in (16, 32):  # the earlier call's tables, then those of the failed call
             soc.faults.append(fault)
@@ -193,22 +194,22 @@ def test_the_device_works_after_a_failed_transfer(soc, name, fault, error, messa
 
 @pytest.mark.slow
 def test_reconnecting_mends_a_dma_whose_reset_hangs(soc, name):
-    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+    with tmesh.open_core(name, timeout=TIMEOUT) as device:
         soc.faults, soc.reset_cycles = [stall_the_receiver], 10**12
         for message in ("hung", "not connected"):
             with pytest.raises(LinkError, match=message):
                 RELAX.run(device)
-        device.reconnect()
+        device.connection.reconnect()
         assert RELAX.run(device).is_right
 
 
 @pytest.mark.slow
 def test_one_device_at_a_time_opens_the_engine_from_any_thread(soc, name):
-    with ThreadPoolExecutor(1) as thread, thread.submit(tmesh.open_device, name).result() as device:
+    with ThreadPoolExecutor(1) as thread, thread.submit(tmesh.open_core, name).result() as device:
         with pytest.raises(LinkError, match="already in use"):
-            tmesh.open_device(name)
+            tmesh.open_core(name)
         assert RELAX.run(device).is_right
-    tmesh.open_device(name).close()
+    tmesh.open_core(name).close()
 
 
 @pytest.mark.slow
@@ -217,7 +218,7 @@ def test_the_fpga_opens_and_locks_after_flock_has_made_its_file(soc, name):
     try_lock = ["flock", "--nonblock", dma.FPGA_LOCK, "true"]
     assert subprocess.run(try_lock).returncode == 0
     assert dma.FPGA_LOCK.is_file()
-    with tmesh.open_device(name):
+    with tmesh.open_core(name):
         assert subprocess.run(try_lock).returncode == 1
 
 
@@ -225,13 +226,13 @@ def test_the_fpga_opens_and_locks_after_flock_has_made_its_file(soc, name):
 def test_no_other_bitstream_or_process_reloads_the_fpga_of_an_open_device(soc, name, tmp_path):
     copy, update = tmp_path / "copy.bit", tmp_path / "update.bit"
     try_lock = ["flock", "--nonblock", dma.FPGA_LOCK, "true"]
-    with tmesh.open_device(name), mock.patch.object(soc, "download") as download:
+    with tmesh.open_core(name), mock.patch.object(soc, "download") as download:
         copy.touch()
         update.touch()
         update.replace(name.removeprefix("pynq:"))
         for other in (f"pynq:{copy}", name):
             with pytest.raises(LinkError, match="the FPGA is already in use"):
-                tmesh.open_device(other)
+                tmesh.open_core(other)
         assert subprocess.run(try_lock).returncode == 1
         download.assert_not_called()
     assert subprocess.run(try_lock).returncode == 0
@@ -248,15 +249,15 @@ def test_an_error_names_the_program_that_pynq_misses(pynq, name, tmp_path, monke
     design = files("pynqmetadata") / "tests/hwhs/resizer.hwh"
     (tmp_path / "engine.hwh").write_bytes(design.read_bytes())
     with pytest.raises(LinkError, match=r"engine\.bit: xclbinutil: No such file or directory$"):
-        tmesh.open_device(name)
+        tmesh.open_core(name)
 
 
 @pytest.mark.slow
 def test_a_child_process_that_inherits_the_lock_does_not_block_reconnecting(soc, name):
-    with mock.patch("fcntl.flock", wraps=fcntl.flock) as flock, tmesh.open_device(name) as device:
+    with mock.patch("fcntl.flock", wraps=fcntl.flock) as flock, tmesh.open_core(name) as device:
         inherited = [flock.call_args.args[0]]  # as after a fork
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=inherited):
-            device.reconnect()
+            device.connection.reconnect()
         assert RELAX.run(device).is_right
 
 
@@ -266,27 +267,27 @@ def test_a_forked_worker_has_the_engine_alone_until_its_parent_reconnects(soc, n
     def work():
         assert RELAX.run(device).is_right
 
-    with tmesh.open_device(name) as device:
+    with tmesh.open_core(name) as device:
         run_forked(work)
         transfers = soc.transfers
-        with pytest.raises(LinkError, match=r"belongs to process .* reconnect"):
-            device.counters()
+        with pytest.raises(LinkError, match=r"belongs to process .* open the core again"):
+            device.connection.counters()
         assert soc.transfers == transfers
-        device.reconnect()
+        device.connection.reconnect()
         assert RELAX.run(device).is_right
 
 
 @pytest.mark.slow
 def test_the_tables_of_relax_outlast_the_failure_of_another_command(soc, name):
     operands = draw_operands(np.random.default_rng(0), extreme=False, sweeps=2)
-    expected = tmesh.open_device("model", SMALL).run_relax(*operands, noisy=True, seed=7)
-    with tmesh.open_device(name, timeout=TIMEOUT) as device:
-        device.run_relax(*operands, noisy=True, seed=7)
+    expected = find_units(tmesh.open_core("model", SMALL)).run_relax(*operands, noisy=True, seed=7)
+    with tmesh.open_core(name, timeout=TIMEOUT) as device:
+        find_units(device).run_relax(*operands, noisy=True, seed=7)
         soc.faults.append(stall_the_receiver)
         with pytest.raises(LinkError, match="hung"):
-            device.counters()
-        reply = device.run_relax(*operands, noisy=True, seed=7)
-        assert not device.fallbacks
+            device.connection.counters()
+        reply = find_units(device).run_relax(*operands, noisy=True, seed=7)
+        assert not find_units(device).fallbacks
     np.testing.assert_equal(vars(reply), vars(expected))
 
 
@@ -296,11 +297,11 @@ def test_a_wrong_file_or_configuration_gets_one_line(soc, name, monkeypatch):
     from pynqmetadata.frontends import Metadata
 
     with pytest.raises(LinkError, match=r"\.bit2: No such file or directory$"):
-        tmesh.open_device(f"{name}2")
+        tmesh.open_core(f"{name}2")
     with pytest.raises(LinkError, match="bits, not 32; config must be that of the board"):
-        tmesh.open_device(name, "ulx3s-25f-trail")
+        tmesh.open_core(name, "ulx3s-25f-trail")
     # A file that Vivado wrote also shows that the extra's versions can read one together.
     foreign = Metadata(input=str(files("pynqmetadata") / "tests/hwhs/resizer.hwh"))
     monkeypatch.setattr(soc, "get_bitfile_metadata", lambda _: RuntimeMetadataParser(foreign))
     with pytest.raises(LinkError, match="lacks the cells `dma` and `engine`"):
-        tmesh.open_device(name)
+        tmesh.open_core(name)

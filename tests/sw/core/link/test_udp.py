@@ -132,12 +132,12 @@ def test_a_silent_or_missing_board_is_one_line():
         # The port stays ours, but the kernel now refuses datagrams from other senders.
         silent.connect(silent.getsockname())
         with pytest.raises(LinkError, match=f"^udp:{address}: Connection refused$"):
-            tmesh.open_device(f"udp:{address}", "ecpix5")
+            tmesh.open_core(f"udp:{address}", "ecpix5-tensor")
 
 
 def test_words_of_32_bits_are_refused():
     with pytest.raises(InvalidInput, match="bits of a word over UDP must be 64 or 128, not 32"):
-        tmesh.open_device("udp:127.0.0.1", "icebreaker")
+        tmesh.open_core("udp:127.0.0.1", "ulx3s-25f-tensor")
 
 
 def test_a_board_with_short_queues_never_waits_for_an_acknowledgement_or_overflows():

@@ -3,7 +3,9 @@
 import numpy as np
 import pytest
 
-from tmesh import InvalidInput, open_device
+from tests.sw.cores import open_named
+from tmesh import InvalidInput, open_core
+from tmesh.core.tensor.floats import FloatMatrices
 
 from .test_pairs import CNOT, draw_gates
 from .test_tuned_matrices import COUNT, count_slow_rows, draw_states, draw_unitaries
@@ -13,9 +15,9 @@ GATES = np.array([np.kron(H, ONE), np.kron(ONE, H), np.kron(T, ONE), np.kron(ONE
 START = np.diag([1.0, 0, 0, 0])
 
 
-@pytest.fixture(params=["reference", "model"])
+@pytest.fixture(params=["float64", "model"])
 def device(request):
-    return open_device(request.param)
+    return open_named(request.param)
 
 
 def use_in_every_call(device, joint):
@@ -47,7 +49,7 @@ def test_states_after_300_gates_are_accepted_and_right(device, circuit):
         joint, kets = device.conjugate(gates, joint), gates @ kets
     with count_slow_rows() as rows:
         entropies, purities = use_in_every_call(device, joint)
-    assert device.name == "reference" or rows["checked"] < 5
+    assert isinstance(device._matrices, FloatMatrices) or rows["checked"] < 5
     schmidt = np.linalg.svd(kets.reshape(-1, 2, 2), compute_uv=False)
     assert entropies.max() < 0.015
     assert purities == pytest.approx(np.sum(schmidt**4, axis=1), abs=0.01)
@@ -78,7 +80,7 @@ def test_a_drifted_trace_does_not_change_a_result(device):
 
 
 def test_a_state_beyond_the_limit_is_accepted_after_the_remedy_that_its_error_names():
-    device, joint = open_device("model"), np.tile(START, (COUNT, 1, 1))
+    device, joint = open_core("model"), np.tile(START, (COUNT, 1, 1))
     gates = draw_unitaries(np.random.default_rng(0), COUNT)
     for _ in range(1000):
         joint = device.conjugate(gates, joint)

@@ -1,6 +1,7 @@
-"""Every call of a device runs on the tensor engine, with the golden model's bits and in time."""
+"""Every call of a core runs on the tensor engine, with the golden model's bits and in time."""
 
 import _thread
+import contextlib
 import dataclasses
 import itertools
 import threading
@@ -11,11 +12,10 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.core.devices.test_boards import connect
 from tests.sw.modelled_board import ModelledBoard
 from tests.waiting import PATIENCE
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.model import GoldenDevice
+from tmesh.core.devices.software import open_golden
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.tensor import channel, packing, sweeper
@@ -25,13 +25,13 @@ from tmesh.core.tensor.tuned import quads as tuned_quads
 from tmesh.core.tensor.tuned import triangles
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.graph import Graph
-from tmesh.support.errors import EngineError
 from tmesh_lab.experiments import meshes
+from tmesh_robots.geometry.golden.compose import compose
 from tmesh_sim import operands
 from tmesh_sim.board import SimulatedBoard
 
 SMALL, LARGE = "ulx3s-25f-tensor", "ecpix5-tensor"
-GOLDEN, ONE = GoldenDevice(SMALL), 1 << 16
+GOLDEN, ONE = open_golden(SMALL), 1 << 16
 
 #: An engine whose memories a test can fill.
 TINY = dataclasses.replace(CONFIGS[LARGE], tensor_states=16, tensor_operators=4, tensor_links=8)
@@ -39,20 +39,19 @@ TINY = dataclasses.replace(CONFIGS[LARGE], tensor_states=16, tensor_operators=4,
 
 @pytest.fixture(scope="module")
 def simulator():
-    with tmesh.open_device("verilator", SMALL) as device:
+    with tmesh.open_core("verilator", SMALL) as device:
         yield device
 
 
 @pytest.fixture
 def engine(simulator):
-    simulator.fallbacks.clear()
     simulator.saturations = GOLDEN.saturations = 0
     return simulator
 
 
 @pytest.fixture
 def tiny():
-    with ModelledBoard(TINY) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(TINY) as board, tmesh.open_core(board.device) as device:
         yield device
 
 
@@ -85,6 +84,10 @@ def draw_mesh(rng, agents, reach):
     return np.argwhere(np.triu(np.linalg.norm(points - points[:, None], axis=2) < reach, 1))
 
 
+def expect_refusal(is_expected):
+    return pytest.raises(tmesh.NotSupported) if is_expected else contextlib.nullcontext()
+
+
 def assert_equal(results, expected):
     if dataclasses.is_dataclass(expected):
         results, expected = vars(results), vars(expected)
@@ -113,21 +116,24 @@ def test_matrix_calls_have_the_golden_bits(engine, count):
     ]
     for name, *arguments in calls:
         assert_equal(getattr(engine, name)(*arguments), getattr(GOLDEN, name)(*arguments))
-    assert not engine.fallbacks
 
 
 @pytest.mark.parametrize("opcode", Opcode)
 def test_any_raw_operands_have_the_golden_bits(engine, opcode):
-    """The host steps in only where a matrix is not Hermitian, or its mirror image may clip."""
+    """The chip refuses only where a matrix is not Hermitian, or its mirror image may clip."""
     rng = np.random.default_rng(opcode)
     u, x = operands.integers(rng, (2, 40, 4, 4, 2), 18) >> rng.integers(0, 4, (2, 40, 1, 1, 1))
     hermitian = quads.unpack_hermitian(quads.pack_hermitian(x) | 1)
+    refusals = 0
     for n in range(40):
         for each in (x, hermitian):
             pair = u[n : n + 1], each[n : n + 1]
-            assert_equal(engine.run_command(opcode, *pair), fixed.execute(opcode, *pair, 16, 2))
+            try:
+                assert_equal(engine.run_command(opcode, *pair), fixed.execute(opcode, *pair, 16))
+            except tmesh.NotSupported:
+                refusals += 1
     takes_all = opcode in (*SPECTRAL, Opcode.KRON, Opcode.SQUARE)
-    assert not engine.fallbacks if takes_all else 40 <= engine.fallbacks["capacity"] < 65
+    assert not refusals if takes_all else 40 <= refusals < 65
     with pytest.raises(ValueError, match="x holds 131072, which does not fit"):
         engine.run_command(opcode, u, np.full_like(x, 2 * ONE))
 
@@ -145,7 +151,6 @@ def test_pairs_evolve_as_they_do_one_by_one(engine, monkeypatch, states, count, 
         i, j = pairs[n % count]
         expected[i], expected[j] = GOLDEN.evolve(u[n % len(u)], expected[i], expected[j])
     assert_equal(engine.evolve_pairs(u, start, pairs, 5), expected)
-    assert not engine.fallbacks
 
 
 def test_a_vanished_step_names_its_pair(engine):
@@ -159,7 +164,6 @@ def test_sweeps_of_frames_have_the_golden_bits(engine, agents, qubits, sweeps):
     rng = np.random.default_rng(agents)
     work = draw_sweeps(rng, agents, draw_mesh(rng, agents, 3 / agents**0.5), sweeps, qubits)
     assert_equal(engine.run_sweeps(*work), GOLDEN.run_sweeps(*work))
-    assert not engine.fallbacks
 
 
 def test_each_link_of_a_sweep_takes_the_coupling_of_its_weight(engine):
@@ -172,17 +176,16 @@ def test_each_link_of_a_sweep_takes_the_coupling_of_its_weight(engine):
             one = ColouredLinks(links.pairs[[n]], links.rotations[[n]], links.colours[[n]])
             expected = GOLDEN.run_sweeps(expected, one, sweep[[weight]])
     weighted = dataclasses.replace(links, weights=weights)
-    for device in (engine, GOLDEN, tmesh.open_device("model", SMALL)):
+    for device in (engine, GOLDEN, tmesh.open_core("model", SMALL)):
         assert_equal(device.run_sweeps(states, weighted, couplings), expected)
         with pytest.raises(tmesh.InvalidInput, match=r"couplings must have shape \(n, 8, 2\)"):
             device.run_sweeps(states, weighted, couplings[:, 0])
         with pytest.raises(tmesh.InvalidInput, match="integers from 0 to 7"):
             device.run_sweeps(states, dataclasses.replace(links, weights=weights + 8), couplings)
-    assert not engine.fallbacks
 
 
 @pytest.mark.parametrize("fault", ["long rotation", "no conjugate", "no sweeps", "large states"])
-def test_odd_sweeps_have_the_golden_bits_and_counts(engine, fault):
+def test_odd_sweeps_have_the_golden_bits_and_counts_or_are_refused(engine, fault):
     states, links, couplings = draw_sweeps(np.random.default_rng(2), 3, np.array([[0, 1]]), 2)
     links.rotations[:] = links.rotations * (1.9 if fault == "long rotation" else 1)
     states[0, 0, 1, 0] += 5 * (fault == "no conjugate")
@@ -190,9 +193,9 @@ def test_odd_sweeps_have_the_golden_bits_and_counts(engine, fault):
     work = states, links, couplings[: 0 if fault == "no sweeps" else 2]
     if fault == "large states":
         work = quads.unpack_hermitian(quads.pack_hermitian(states)), *work[1:]
-    assert_equal(engine.run_sweeps(*work), GOLDEN.run_sweeps(*work))
+    with expect_refusal(fault in ("long rotation", "no conjugate")):
+        assert_equal(engine.run_sweeps(*work), GOLDEN.run_sweeps(*work))
     assert engine.saturations == GOLDEN.saturations
-    assert engine.fallbacks.total() == (fault in ("long rotation", "no conjugate"))
 
 
 @pytest.mark.parametrize("kind", [np.uint8, np.int8, np.uint64])
@@ -207,7 +210,6 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
     u, x = rng.integers(100, size=(1, 4, 4, 2)), fixed.block_diagonal(states[:, 0], states[:, 1])
     reply = engine.run_command(Opcode.EVOLVE, u.astype(kind), x.astype(np.int32))
     assert_equal(reply, fixed.execute(Opcode.EVOLVE, u, x, 16))
-    assert not engine.fallbacks
     with pytest.raises(ValueError, match=r"couplings must have shape \(n, 2\)"):
         engine.run_sweeps(states, links, couplings[:, :1])
 
@@ -217,30 +219,28 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
     [(16, 4, 4, True), (17, 1, 8, False), (16, 5, 5, False)]
     + [(16, 1, links, True) for links in (8, 9, 16, 200)],
 )
-def test_only_too_many_states_or_operators_leave_pairs_to_the_host(
-    tiny, states, operators, count, fits
-):
+def test_only_too_many_states_or_operators_are_refused(tiny, states, operators, count, fits):
     rng = np.random.default_rng(3)
     pairs = np.vstack([draw_pairs(rng, count - 1, states), [0, states - 1]])
     work = draw_unitaries(rng, operators), draw_states(rng, states), pairs, 2
-    assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
-    assert tiny.fallbacks == ({} if fits else {"capacity": 1})
+    with expect_refusal(not fits):
+        assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
 
 
 def test_more_operators_than_fit_pass_through_the_memory(tiny):
     rng = np.random.default_rng(4)
     work = draw_unitaries(rng, 11), draw_states(rng, 11, 4)
     assert_equal(tiny.conjugate(*work), GOLDEN.conjugate(*work))
-    assert not tiny.fallbacks
 
 
 @pytest.mark.parametrize(("agents", "on_host"), [(4, False), (6, True)])
-def test_a_fusion_counts_the_sweeps_that_the_engine_cannot_hold(tiny, agents, on_host):
+def test_model_repeats_a_whole_fusion_that_the_engine_cannot_hold(tiny, agents, on_host):
     turns = [{(n + k) % agents: Rotation.identity() for k in (1, -1)} for n in range(agents)]
     frames = list(map(tmesh.Frames, turns))
     fused = tmesh.fuse(frames, 1, tiny)
     assert fused.verdict == tmesh.fuse(frames, 1, GOLDEN).verdict
-    assert (fused.host_operations["kronecker"] > 0) == on_host
+    assert fused.fallback == "capacity" * on_host
+    assert fused.host_operations == {block: n * on_host for block, n in fused.operations.items()}
 
 
 @pytest.mark.parametrize(("agents", "on_host"), [(64, 0), (65, 300)])
@@ -251,7 +251,7 @@ def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on
     a[:4] = b[2:6] = ONE * np.eye(4)
     core = FusionCore(engine)
     core.expect_mesh(agents)
-    np.testing.assert_equal(core.run_compose(a, b), GOLDEN.run_compose(a, b))
+    np.testing.assert_equal(core.run_compose(a, b), compose(a, b, 16)[0])
     assert (core.operations["mac"], core.host_operations["mac"]) == (300, on_host)
     assert not engine.saturations
 
@@ -262,9 +262,8 @@ def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on
 @pytest.mark.parametrize("agents", [7, 64])
 def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
     evidence = meshes.draw_mesh(agents, 0, 1, "deceive-one").to_evidence()
-    with tmesh.open_device("verilator", config) as device:
+    with tmesh.open_core("verilator", config) as device:
         fused = tmesh.fuse(evidence, device=device)
-    assert not device.fallbacks
     assert fused.pruned
     assert fused == tmesh.fuse(evidence)
 
@@ -272,7 +271,7 @@ def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
 def test_a_plan_runs_with_new_rotations_between_other_sweeps(engine, tiny):
     rng = np.random.default_rng(8)
     ring = np.array([(n, (n + 1) % 9) for n in range(9)])
-    for device in engine, tiny, tmesh.open_device("model", SMALL):
+    for device in engine, tmesh.open_core("model", SMALL):
         states, links, couplings = draw_sweeps(rng, 9, np.sort(ring), 2)
         plan = device.plan_sweeps(9, links)
         qubits = packing.compress(states)
@@ -283,11 +282,12 @@ def test_a_plan_runs_with_new_rotations_between_other_sweeps(engine, tiny):
             links.rotations[:] = links.rotations[::-1]
         with pytest.raises(tmesh.InvalidInput, match="qubits must be int64"):
             device.run_plan(plan, qubits[1:], couplings)
-    assert (engine.fallbacks, tiny.fallbacks) == ({}, {"capacity": 2})
+    with pytest.raises(tmesh.NotSupported, match="needs 27 states, and the engine has room for 16"):
+        tiny.plan_sweeps(9, links)
 
 
 def test_a_sweep_sends_its_states_only_once():
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(LARGE) as board, tmesh.open_core(board.device) as device:
         board.commands.clear()
         device.evolve_pairs(np.eye(4), [np.eye(2) / 2] * 2, [[0, 1]], 50)
         sent = [command.name for command in map(Command, board.commands)]
@@ -305,7 +305,6 @@ def test_equal_operators_are_stored_once(tiny):
     u = draw_unitaries(rng, 4)[[2, 0, 2, 1, 3, 0, 0, 1]]
     work = u, draw_states(rng, 16), draw_pairs(rng, 8, 16)
     assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
-    assert not tiny.fallbacks
 
 
 def test_links_and_operators_stay_on_the_chip_until_a_reset_or_a_failure():
@@ -317,13 +316,15 @@ def test_links_and_operators_stay_on_the_chip_until_a_reset_or_a_failure():
         assert_equal(device.evolve_pairs(u, *work), GOLDEN.evolve_pairs(u, *work))
         return sum(map(board.commands.count, (Command.PUT_OPERATORS, Command.PUT_LINKS)))
 
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(LARGE) as board, tmesh.open_core(board.device) as device:
         assert [count_stores(each) for each in (u, u, u.mT, u)] == [2, 0, 1, 1]
         board.restart()
-        device.reconnect()
+        device.connection.reconnect()
         assert count_stores(u) == 2
-        for call in (lambda: device.evolve_pairs(u.mT, *work), device.counters):
-            failure = mock.patch.object(device.link, "exchange", side_effect=KeyboardInterrupt)
+        for call in (lambda: device.evolve_pairs(u.mT, *work), device.connection.counters):
+            failure = mock.patch.object(
+                device.connection.link, "exchange", side_effect=KeyboardInterrupt
+            )
             with failure, pytest.raises(KeyboardInterrupt):
                 call()
             assert count_stores(u) == 2
@@ -358,20 +359,12 @@ def test_a_board_gets_matrices_before_the_last_is_packed_and_survives_a_bad_one(
         return write(*arguments)
 
     monkeypatch.setattr(triangles, "pack_matrices", note_progress)
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(LARGE) as board, tmesh.open_core(board.device) as device:
         assert_equal(device.eigvalsh(x), GOLDEN.eigvalsh(x))
         assert solved[-1] > 0
         with pytest.raises(tmesh.InvalidInput, match=r"x\[1, 500\] holds nan"):
             device.eigvalsh(spoiled)
         assert_equal(device.eigh(x[0, :70]), GOLDEN.eigh(x[0, :70]))
-
-
-def test_a_tensor_engine_is_taken_for_no_other():
-    older = CONFIGS["ulx3s-tensor"].with_arithmetic(2)
-    for assumed, built in ((older, CONFIGS[SMALL]), (CONFIGS[SMALL], older)):
-        with pytest.raises(EngineError, match=r"the engine has (a|no) tensor unit"):
-            connect(assumed, built).identify(any_arithmetic=True)
-    assert connect(tmesh.CoreConfig(), TINY).recognise() == TINY
 
 
 @pytest.mark.parametrize(
@@ -381,7 +374,7 @@ def test_a_tensor_engine_is_taken_for_no_other():
 def test_a_busy_engine_keeps_its_pace(config, step, values, vectors):
     """The cycles of further work leave out those of loading. Steps keep the MAC 95 % busy."""
     rng = np.random.default_rng(5)
-    device, count = tmesh.open_device("verilator", config), CONFIGS[config].tensor_operators
+    device, count = tmesh.open_core("verilator", config), CONFIGS[config].tensor_operators
     u, states, x = draw_unitaries(rng, count), draw_states(rng, count), draw_states(rng, 600, 4)
     pairs, agents = draw_pairs(rng, count, count), min(1000, count)
     qubits, links, couplings = draw_sweeps(
@@ -405,7 +398,6 @@ def test_a_busy_engine_keeps_its_pace(config, step, values, vectors):
         assert 1 <= cycles / (2 * 3 * len(links.pairs) * step) < 1.05
         assert count_further_cycles(lambda n: device.entropy(x[: 300 * n])) < 300 * (values + 1)
         assert count_further_cycles(lambda n: device.eigh(x[: 300 * n])) < 300 * (vectors + 1)
-        assert not device.fallbacks
 
 
 @pytest.mark.slow
@@ -414,9 +406,9 @@ def test_a_board_serves_again_after_an_interrupt_in_a_long_sweep(monkeypatch):
     work = np.eye(4)[[0, 2, 1, 3]], draw_states(np.random.default_rng(7), 2), [[0, 1]]
     with (
         SimulatedBoard(SMALL) as board,
-        tmesh.open_device(board.device, timeout=PATIENCE) as device,
+        tmesh.open_core(board.device, timeout=PATIENCE) as device,
     ):
-        end, read = board.core.cycles + 200_000, device.link._read
+        end, read = board.core.cycles + 200_000, device.connection.link._read
 
         def read_until_interrupted(*arguments):
             if board.core.cycles > end:
@@ -424,12 +416,12 @@ def test_a_board_serves_again_after_an_interrupt_in_a_long_sweep(monkeypatch):
             return read(*arguments)
 
         with monkeypatch.context() as patch:
-            patch.setattr(device.link, "_read", read_until_interrupted)
+            patch.setattr(device.connection.link, "_read", read_until_interrupted)
             with pytest.raises(KeyboardInterrupt):
                 device.evolve_pairs(*work, 10**7)
-        with pytest.raises(tmesh.LinkError, match=r"not connected; reconnect\(\)"):
+        with pytest.raises(tmesh.LinkError, match="not connected; open the core again"):
             device.evolve_pairs(*work)
-        device.reconnect()
+        device.connection.reconnect()
         assert_equal(device.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
 
 

@@ -9,7 +9,7 @@ from tmesh.core.tensor.golden.cordic import CordicFormat
 
 @pytest.mark.parametrize("vectors", [False, True])
 @pytest.mark.parametrize("f", [8, 16])
-@pytest.mark.parametrize("n", [2, 4, 8])
+@pytest.mark.parametrize("n", [2, 4])
 def test_equal_eigenvalues_stay_equal(n: int, f: int, vectors: bool) -> None:
     """Roundings must not add up: multiples of the identity have no spread."""
     diagonal = np.arange(-2 << f, 2 << f, 997)
@@ -19,9 +19,9 @@ def test_equal_eigenvalues_stay_equal(n: int, f: int, vectors: bool) -> None:
     np.testing.assert_array_equal(values, np.repeat(diagonal[:, None], n, axis=1))
 
 
-@pytest.mark.parametrize("n", [2, 4, 8])
+@pytest.mark.parametrize("n", [2, 4])
 def test_eigenvalues_and_eigenvectors_are_within_their_limits(n: int) -> None:
-    """Of random matrices, and of some that are nearly diagonal, so that pairs are spared."""
+    """Of random matrices, and of some that are nearly diagonal."""
     f, rng = 14, np.random.default_rng(n)
     g = rng.normal(size=(200, n, n)) + 1j * rng.normal(size=(200, n, n))
     h = g + g.conj().swapaxes(1, 2)

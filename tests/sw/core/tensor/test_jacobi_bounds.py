@@ -1,8 +1,5 @@
 """The premises of the eigensolvers' derived bounds, and the bounds on their hardest matrices."""
 
-import dataclasses
-import pickle
-
 import numpy as np
 import pytest
 
@@ -58,9 +55,3 @@ def test_close_eigenvalues_can_exceed_the_typical_error_but_not_the_bound():
     error = abs(spectrum.values / 64 - np.linalg.eigvalsh(x @ [1, 1j], "U")).max()
     assert not spectrum.unconverged
     assert bounds.TYPICAL_PARALLEL_JACOBI[4][0] < error < bounds.PARALLEL_JACOBI[4][0]
-
-
-def test_a_spectrum_from_before_the_flag_unpickles_whole():
-    spectrum = sized_jacobi.eigh(np.zeros((3, 3, 2), np.int64), 16, vectors=False)
-    del vars(spectrum)["unconverged"]
-    assert not dataclasses.asdict(pickle.loads(pickle.dumps(spectrum)))["unconverged"]

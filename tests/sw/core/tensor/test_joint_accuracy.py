@@ -8,6 +8,7 @@ from scipy.linalg import expm
 from scipy.stats import unitary_group
 
 import tmesh
+from tmesh.core.devices.software import open_float64
 from tmesh.core.tensor.golden.joint import Gates
 from tmesh.core.tensor.joint.layout import PassPlan
 from tmesh.core.tensor.tuned.pass_plans import plan_circuit
@@ -18,7 +19,7 @@ SWAP = np.eye(4)[[0, 2, 1, 3]]
 
 @pytest.fixture
 def device():
-    with tmesh.open_device("model", "ecpix5-tensor") as opened:
+    with tmesh.open_core("model", "ecpix5-tensor") as opened:
         yield opened
 
 
@@ -208,7 +209,7 @@ def test_the_compiled_check_refuses_what_the_plain_one_does(device, fault, place
         except ValueError as error:
             return str(error)
 
-    assert describe_call(device) == describe_call(tmesh.open_device("reference"))
+    assert describe_call(device) == describe_call(open_float64())
 
 
 @pytest.mark.parametrize("call", ["conjugate", "evolve"])
@@ -217,7 +218,7 @@ def test_a_loop_of_single_weak_steps_warns_once(device, caplog, call):
     weak, strong = (np.kron(rotate_spin(angle)[0], np.eye(2)) for angle in (1e-4, 0.1))
     for u in strong, np.eye(4), weak / 2, [weak, strong], np.empty((0, 4, 4)):
         getattr(device, call)(u, *operands)
-    getattr(tmesh.open_device("reference"), call)(weak, *operands)
+    getattr(open_float64(), call)(weak, *operands)
     assert "swallow" not in caplog.text
     for u in weak, weak, [weak, weak.T]:
         getattr(device, call)(u, *operands)

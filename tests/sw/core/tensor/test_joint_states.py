@@ -16,13 +16,14 @@ from tests.sw.core.tensor.joint_operands import (
     draw_hyperedges,
     draw_states,
 )
+from tmesh.core.devices.software import open_float64
 from tmesh.core.tensor.golden import bounds
 
 with warnings.catch_warnings(action="ignore"):
     import qutip
 
-MODEL = tmesh.open_device("model", "ecpix5-tensor")
-REFERENCE = tmesh.open_device("reference")
+MODEL = tmesh.open_core("model", "ecpix5-tensor")
+REFERENCE = open_float64()
 MIXED = np.eye(2) / 2
 UP = np.diag([1.0, 0.0])
 DOWN = np.diag([0.0, 1.0])
@@ -159,7 +160,7 @@ def test_a_w_state_has_all_its_entanglement_in_pairs(k):
     assert whole == pytest.approx(pairs.sum(), abs=1e-3)
 
 
-@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "reference"])
+@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "float64"])
 @pytest.mark.parametrize(("left", "right"), [(2, 4), (4, 2), (8, 8), (32, 2)])
 def test_kron_of_any_matrices_equals_numpys(device, left, right):
     rng = np.random.default_rng(left)
@@ -196,7 +197,7 @@ def test_a_member_without_a_gate_keeps_its_bits():
     assert abs(result[1] - HADAMARD @ states[1] @ HADAMARD).max() < 1e-3
 
 
-@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "reference"])
+@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "float64"])
 def test_empty_work_changes_nothing(device):
     gates = [(CNOT, (0, 1))]
     states = np.array([DOWN, UP])
@@ -217,7 +218,7 @@ THREE = np.eye(8) / 8
 GOOD = CNOT, (0, 1)
 
 
-@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "reference"])
+@pytest.mark.parametrize("device", [MODEL, REFERENCE], ids=["model", "float64"])
 @pytest.mark.parametrize(
     ("call", "operands", "words"),
     [
@@ -270,7 +271,7 @@ def test_a_bad_operand_gets_one_line_that_names_it(device, call, operands, words
 
 def test_a_state_within_a_coarse_tolerance_is_refused_if_it_leaves_the_format():
     """The eigenvalues exceed −4 LSB, but the flip of all qubits has a mean above 2."""
-    coarse = tmesh.open_device("model", tmesh.CoreConfig(f=8))
+    coarse = tmesh.open_core("model", tmesh.CoreConfig(f=8))
     x = np.eye(64) / 64 * 1.015 + np.eye(64)[::-1] * 2.01 / 64
     with pytest.raises(ValueError, match="x has too many negative eigenvalues"):
         coarse.apply_gates([GOOD], x)

@@ -5,10 +5,10 @@ from unittest import mock
 import numpy as np
 import pytest
 
-from tests.sw.core.devices.test_host import CountingDevice
 from tests.sw.core.devices.test_tuned import draw_operands
-from tmesh import CoreConfig, InvalidInput, bloch, density, open_device
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tests.sw.cores import open_modelled, open_named
+from tmesh import CoreConfig, InvalidInput, NotSupported, bloch, density
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.numeric import Q
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.operands import integers
@@ -36,10 +36,10 @@ def assert_valid(states):
     assert np.linalg.eigvalsh(states).min() >= -4.001 * LSB
 
 
-@pytest.mark.parametrize("name", ["reference", "model"])
+@pytest.mark.parametrize("name", ["float64", "model"])
 @pytest.mark.parametrize("is_shared", [False, True])
 def test_the_result_is_that_of_evolve_on_each_pair_in_turn(name, is_shared):
-    rng, device = np.random.default_rng(0), open_device(name)
+    rng, device = np.random.default_rng(0), open_named(name)
     pairs, states = draw_pairs(rng, 20, 44), draw_states(rng, 21, length=0.9)
     u = np.cos(0.3) * np.eye(4) + 1j * np.sin(0.3) * CNOT * rng.choice([-1, 1], (44, 1, 1))
     u = u[[0] * 44] if is_shared else u
@@ -51,9 +51,9 @@ def test_the_result_is_that_of_evolve_on_each_pair_in_turn(name, is_shared):
     assert np.array_equal(states, original)
 
 
-@pytest.mark.parametrize("name", ["reference", "model"])
+@pytest.mark.parametrize("name", ["float64", "model"])
 def test_the_first_state_of_a_pair_is_the_left_factor(name):
-    device = open_device(name)
+    device = open_named(name)
     assert np.allclose(device.evolve_pairs(CNOT, [DOWN, UP], [[0, 1]]), [DOWN, DOWN])
     assert np.allclose(device.evolve_pairs(CNOT, [DOWN, UP], [[1, 0]]), [DOWN, UP])
 
@@ -80,8 +80,8 @@ def test_extreme_integers_get_the_golden_bits_and_counts(f, monkeypatch):
     work = draw_extreme_work(f)
     expected = run_in_turn(*work, f)
     assert min(expected[1:]) > 0
-    for kind in (GoldenDevice, ModelDevice):
-        np.testing.assert_equal(kind(CoreConfig(f=f))._matrices._run_pairs(*work), expected)
+    for kind in (open_golden, open_model):
+        np.testing.assert_equal(kind(CoreConfig(f=f))._unit.run_pairs(*work), expected)
 
 
 @pytest.mark.parametrize("features", ["", "+avx512f"])
@@ -89,10 +89,10 @@ def test_the_vectors_of_other_processors_give_the_golden_bits(features, monkeypa
     retarget(monkeypatch, features)
     rng, work = np.random.default_rng(0), draw_extreme_work(16)
     np.testing.assert_equal(
-        ModelDevice()._matrices._run_pairs(*work), GoldenDevice()._matrices._run_pairs(*work)
+        open_model()._unit.run_pairs(*work), open_golden()._unit.run_pairs(*work)
     )
     valid = draw_unitaries(rng, 75), draw_states(rng, 150), *work[2:]
-    assert np.array_equal(ModelDevice().evolve_pairs(*valid), GoldenDevice().evolve_pairs(*valid))
+    assert np.array_equal(open_model().evolve_pairs(*valid), open_golden().evolve_pairs(*valid))
 
 
 @pytest.mark.parametrize("f", [8, 16])
@@ -109,24 +109,23 @@ def test_each_step_near_the_limit_of_clipping_gets_the_golden_bits(f):
         np.testing.assert_equal(tuned.run_pairs(*work), run_in_turn(*work))
 
 
-def test_an_engine_runs_independent_pairs_in_one_exchange():
-    rng, engine = np.random.default_rng(0), CountingDevice()
+def test_an_engine_runs_all_pairs_in_one_exchange():
+    rng, engine = np.random.default_rng(0), open_modelled()
     work = draw_unitaries(rng, 5), draw_states(rng, 6), [[0, 1], [1, 2], [3, 4], [5, 4], [0, 3]], 3
-    assert np.array_equal(engine.evolve_pairs(*work), ModelDevice().evolve_pairs(*work))
-    assert (engine.round_trips, engine.fallbacks) == (2 * 3, {})
+    client = engine.connection.client
+    with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
+        assert np.array_equal(engine.evolve_pairs(*work), open_model().evolve_pairs(*work))
+    assert exchange.call_count == 1
 
 
-@pytest.mark.parametrize("repeats", [1, 200])
-def test_the_host_stands_in_for_a_core_without_the_command(repeats):
-    rng, device = np.random.default_rng(0), ModelDevice("ulx3s-25f-trail")
-    work = np.kron(*draw_gates(rng, 2)), draw_states(rng, 3), [[0, 1], [2, 1]], repeats
-    assert np.array_equal(device.evolve_pairs(*work), ModelDevice().evolve_pairs(*work))
-    assert device.fallbacks == {"unsupported": 1}
+def test_a_core_without_the_command_refuses():
+    with pytest.raises(NotSupported, match="no tensor unit"):
+        open_model("ulx3s-25f-trail").evolve_pairs(SWAP, [UP, DOWN], [[0, 1]])
 
 
-@pytest.mark.parametrize("name", ["reference", "model"])
+@pytest.mark.parametrize("name", ["float64", "model"])
 def test_a_call_without_steps_returns_new_rounded_states(name):
-    states, device = draw_states(np.random.default_rng(0), 3), open_device(name)
+    states, device = draw_states(np.random.default_rng(0), 3), open_named(name)
     for u, pairs, repeats in [
         (SWAP, [], 10**30),
         (np.zeros((0, 4, 4)), [], 1),
@@ -138,7 +137,7 @@ def test_a_call_without_steps_returns_new_rounded_states(name):
     assert device.evolve_pairs(SWAP, states[:0], []).shape == (0, 2, 2)
 
 
-@pytest.mark.parametrize("name", ["reference", "model"])
+@pytest.mark.parametrize("name", ["float64", "model"])
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
@@ -152,22 +151,22 @@ def test_a_call_without_steps_returns_new_rounded_states(name):
 )
 def test_a_bad_argument_is_named(name, arguments, error):
     with pytest.raises(InvalidInput, match=error):
-        open_device(name).evolve_pairs(*arguments)
+        open_named(name).evolve_pairs(*arguments)
 
 
-@pytest.mark.parametrize("name", ["reference", "model"])
+@pytest.mark.parametrize("name", ["float64", "model"])
 def test_a_weight_that_vanishes_in_a_late_repeat_names_its_pair(name):
     """Swaps move one state along a chain by a place in each repeat. A filter waits at its end."""
     pairs = [*([k, k + 1] for k in range(6)), [0, 7]]
     work = [*[SWAP] * 6, np.kron(UP, np.eye(2))], [*[UP] * 6, DOWN, UP], pairs
-    assert np.allclose(open_device(name).evolve_pairs(*work, 5)[1], DOWN)
+    assert np.allclose(open_named(name).evolve_pairs(*work, 5)[1], DOWN)
     for repeats in (6, 37):
         with pytest.raises(InvalidInput, match=r"u: the weight 0 of pair \[6\] is below 2⁻⁸"):
-            open_device(name).evolve_pairs(*work, repeats)
+            open_named(name).evolve_pairs(*work, repeats)
 
 
 def test_long_runs_on_pure_states_give_valid_states(caplog):
-    rng, device, repeats = np.random.default_rng(0), ModelDevice(), 100_000
+    rng, device, repeats = np.random.default_rng(0), open_model(), 100_000
     product, turns = np.kron(*draw_gates(rng, 2)), draw_gates(rng, 2)
     lossy = [0.3 * product, np.kron(*turns * [1, 0.7]), (np.eye(4) + SWAP) / 2]
     u, states = [np.eye(4), SWAP, product, CNOT, *lossy], draw_states(rng, 14, length=1)
@@ -184,20 +183,18 @@ def test_long_runs_on_pure_states_give_valid_states(caplog):
 
 def test_a_run_that_amplifies_rounding_gives_valid_states_and_a_warning(caplog):
     """CNOT in both directions squares the length of |+⟩|+⟩ at each step, here in turned bases."""
-    turns, device = draw_gates(np.random.default_rng(0), 100), ModelDevice()
+    turns, device = draw_gates(np.random.default_rng(0), 100), open_model()
     bases = np.array([np.kron(turn, turn) for turn in turns]).repeat(2, axis=0)
     states = (turns @ density([1, 0, 0]) @ turns.conj().mT).repeat(2, axis=0)
     pairs = np.column_stack([np.arange(200), np.arange(200) ^ 1])
-    with mock.patch.object(
-        unit := device._drivers.tensor, "run_pairs", wraps=unit.run_pairs
-    ) as run:
+    with mock.patch.object(unit := device._unit, "run_pairs", wraps=unit.run_pairs) as run:
         assert_valid(device.evolve_pairs(bases @ CNOT @ bases.conj().mT, states, pairs, 50))
     assert unit.run_pairs(*run.call_args.args)[2], "no weight vanished"
     assert device.saturations
     assert "outside the Bloch ball" in caplog.text
 
 
-@pytest.mark.parametrize("kind", [GoldenDevice, ModelDevice])
+@pytest.mark.parametrize("kind", [open_golden, open_model])
 def test_a_state_that_ends_far_outside_the_ball_is_counted(kind, caplog):
     """The length of the second state multiplies that of the first, without any overflow."""
     device, states = kind(), density([[1, 0, 0], [1.004, 0, 0]])
@@ -222,7 +219,7 @@ def build_swaps(*angles):
     ],
 )
 def test_weak_steps_are_reported_once(angles, repeats, warnings, caplog):
-    device, pairs = ModelDevice(), [[0, 1], [2, 3]]
+    device, pairs = open_model(), [[0, 1], [2, 3]]
     for _ in range(2):
         device.evolve_pairs(build_swaps(*angles), [UP, DOWN] * 2, pairs, repeats)
     assert len(caplog.messages) == caplog.text.count("rounding may swallow") == warnings
@@ -230,6 +227,6 @@ def test_weak_steps_are_reported_once(angles, repeats, warnings, caplog):
 
 @pytest.mark.parametrize("angle", [0.019, 0.03, 0.3])
 def test_swaps_within_the_usable_range_follow_the_collision_model(angle, caplog):
-    evolved = ModelDevice().evolve_pairs(build_swaps(angle), [UP, DOWN], [[0, 1]], 4096)
+    evolved = open_model().evolve_pairs(build_swaps(angle), [UP, DOWN], [[0, 1]], 4096)
     assert evolved[0, 1, 1] == pytest.approx((1 - np.cos(2 * angle) ** 4096) / 2, abs=4096 * LSB)
     assert not caplog.messages

@@ -54,10 +54,8 @@ def test_a_batch_has_any_shape(lead):
 @pytest.mark.parametrize(
     ("n", "given", "reason"),
     [
-        (8, {"arithmetic": 2}, "n must be 2 or 4 with arithmetic 2, not 8"),
-        (4, {"arithmetic": 6}, "arithmetic must be 1, 2, 3, 4 or 5"),
-        (4, {"arithmetic": True}, "arithmetic must be"),
-        (4, {"arithmetic": 2, "steps": 0}, "steps must be"),
+        (8, {}, "n 2 or 4, not"),
+        (4, {"steps": 0}, "steps must be"),
     ],
 )
 def test_bad_arguments_are_named(n, given, reason):

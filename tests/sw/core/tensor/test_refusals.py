@@ -6,8 +6,9 @@ import numpy as np
 import pytest
 from scipy import sparse
 
-from tmesh import Device, InvalidInput, bloch, open_device
-from tmesh.core.devices.precompile import StagedDevice
+from tmesh import InvalidInput, TensorEngine, bloch, open_core
+from tmesh.core.devices.precompile import open_staged
+from tmesh.core.devices.software import open_float64
 
 RHO, JOINT, U = np.eye(2) / 2, np.eye(4) / 4, np.eye(4)
 
@@ -22,7 +23,7 @@ def hide(bad, good, count):
 def refuse(name, *operands):
     """Return the one line with which all devices refuse a call."""
     errors = set()
-    for device in (open_device("reference"), open_device("model"), StagedDevice()):
+    for device in (open_float64(), open_core("model"), open_staged()):
         with pytest.raises(InvalidInput) as caught:
             getattr(device, name)(*operands)
         errors.add(str(caught.value))
@@ -93,7 +94,7 @@ def test_an_error_says_how_to_convert_an_operand_of_another_kind(name, operands,
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::UserWarning:qutip")
 def test_qutips_objects_are_matrices_with_the_same_conventions():
-    qutip, device = pytest.importorskip("qutip"), open_device("model")
+    qutip, device = pytest.importorskip("qutip"), open_core("model")
     state, gate = qutip.rand_dm([2, 2], seed=1), qutip.rand_unitary([2, 2], seed=2)
     entropies = device.entropy([(state, state.full())] * 2)
     assert entropies == pytest.approx(np.full((2, 2), qutip.entropy_vn(state)), abs=1e-3)
@@ -105,6 +106,6 @@ def test_qutips_objects_are_matrices_with_the_same_conventions():
 
 def test_each_call_on_two_qubits_states_their_order():
     for name in ("kron", "conjugate", "partial_trace", "evolve", "evolve_pairs"):
-        text = " ".join(inspect.getdoc(getattr(Device, name)).split())
+        text = " ".join(inspect.getdoc(getattr(TensorEngine, name)).split())
         assert "left factor" in text
         assert "Qiskit" in text

@@ -9,11 +9,12 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
+from tests.sw.cores import open_modelled
 from tests.sw.modelled_board import ModelledBoard
-from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices import attach_core
 from tmesh.core.devices.link import DatagramConnection
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.isa.commands import Command
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor.golden import loop
 from tmesh.core.tensor.golden.instructions import LoopRequest, Purify, Read, Sweep, Weigh
 from tmesh.core.tensor.tuned import requests as tuned
@@ -22,7 +23,7 @@ from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 SMALL, LARGE = "ulx3s-25f-tensor", "ecpix5-tensor"
-GOLDEN = GoldenDevice(SMALL)
+GOLDEN = open_golden(SMALL)
 LIMIT = np.radians(8) ** 2
 
 
@@ -91,50 +92,48 @@ def test_the_program_finds_the_true_frames_and_skips_the_false_link():
 def test_one_compiled_call_has_the_golden_bits(seed):
     request = draw_request(seed, agents=2 + 5 * seed, links=1 + 17 * seed)
     with mock.patch.object(tuned, "_interpret", wraps=tuned._interpret) as kernel:
-        assert_golden_bits(ModelDevice(SMALL), request)
+        assert_golden_bits(open_model(SMALL), request)
     assert kernel.call_count == 1
 
 
 @pytest.mark.parametrize(
     "instruction", [Purify(), Weigh(np.arange(8)), Sweep(loop.plan_couplings(1, 1, 2))]
 )
-def test_overflows_are_counted_alike_by_model_and_engine(instruction):
+def test_overflows_are_counted_by_model_and_refused_by_an_engine(instruction):
     request = draw_request(0)._replace(program=[instruction, Read()])
     request.qubits[:] = np.random.default_rng(0).integers(-(2**17), 2**17, request.qubits.shape)
     assert GOLDEN.run_request(request).saturations > 0
-    assert_golden_bits(ModelDevice(SMALL), request)
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
-        assert_golden_bits(device, request)
-        assert device.saturations == GOLDEN.run_request(request).saturations
+    assert_golden_bits(open_model(SMALL), request)
+    with pytest.raises(NotSupported, match="overflows"):
+        open_modelled(LARGE).run_request(request)
 
 
 @pytest.mark.parametrize("instruction", [Weigh(np.arange(8)), Sweep(loop.plan_couplings(1, 1, 2))])
-def test_every_device_warns_of_vanished_steps(instruction, caplog):
+def test_model_warns_of_vanished_steps_and_an_engine_refuses_them(instruction, caplog):
     sound = draw_request(0, agents=2, links=1)._replace(program=[instruction])
     empty = sound._replace(qubits=sound.qubits * np.array([1, 0])[:, None, None])
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as engine:
-        for device in GOLDEN, ModelDevice(SMALL), engine:
-            caplog.clear()
-            device.run_request(sound)
-            device.run_request(empty)
-            # The notice of a fallback comes once in a process, so perhaps in this test.
-            (message,) = (record.message for record in caplog.records if record.name == "tmesh")
-            assert "the weight of 3 steps vanished" in message
+    for device in GOLDEN, open_model(SMALL):
+        caplog.clear()
+        device.run_request(sound)
+        device.run_request(empty)
+        (message,) = caplog.messages
+        assert "the weight of 3 steps vanished" in message
+    with pytest.raises(NotSupported, match="weight vanishes"):
+        open_modelled(LARGE).run_request(empty)
 
 
-@pytest.mark.parametrize("config", [LARGE, "default"])
-def test_requests_at_the_ends_of_the_format_get_one_reply_on_every_device(config):
+def test_requests_at_the_ends_of_the_format_get_the_golden_reply_or_none():
     """Such operands give operators beyond the format, and −2i, whose conjugate does not fit."""
     rng = np.random.default_rng(0)
     ends = [-(2**17), 2**17 - 1, 0, 0, 2**15, 2**16]
-    with ModelledBoard(config) as board, tmesh.open_device(board.device) as engine:
-        for seed in range(8):
-            program = [Sweep(rng.choice(ends, (2, 8, 2))), Weigh(np.arange(8)), Read()]
-            request = draw_request(seed, agents=3, links=2)._replace(program=program)
-            for operand in request.qubits, request.rotations:
-                operand[:] = rng.choice(ends, operand.shape)
-            for device in ModelDevice(SMALL), engine:
-                assert_golden_bits(device, request)
+    for seed in range(8):
+        program = [Sweep(rng.choice(ends, (2, 8, 2))), Weigh(np.arange(8)), Read()]
+        request = draw_request(seed, agents=3, links=2)._replace(program=program)
+        for operand in request.qubits, request.rotations:
+            operand[:] = rng.choice(ends, operand.shape)
+        assert_golden_bits(open_model(SMALL), request)
+        with contextlib.suppress(NotSupported):
+            assert_golden_bits(open_modelled(LARGE), request)
 
 
 @pytest.mark.parametrize("adds_base", [False, True])
@@ -143,20 +142,19 @@ def test_a_board_counts_the_golden_steps_for_thresholds_in_any_order(adds_base):
     weighed = GOLDEN.run_request(request._replace(program=[Weigh(np.arange(8))]))
     sweep = Sweep(loop.plan_couplings(1, 1, 2), is_weighed=True)
     program = [Weigh(weighed.residuals[0, :8], adds_base), sweep, Purify(), sweep]
-    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(LARGE) as board, tmesh.open_core(board.device) as device:
         assert_golden_bits(device, request._replace(program=program))
-        assert not device.fallbacks
 
 
 @pytest.mark.slow_cases(config=[LARGE])
 @pytest.mark.parametrize("config", [SMALL, LARGE])
 def test_an_engine_runs_a_request_in_one_exchange(config):
-    with tmesh.open_device("verilator", config) as engine:
-        client = engine._client
+    with tmesh.open_core("verilator", config) as engine:
+        client = engine.connection.client
         with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
             for seed in 0, 0, 1:  # the second request finds its links on the chip
                 assert_golden_bits(engine, draw_request(seed))
-        assert (exchange.call_count, engine.fallbacks.total()) == (3, 0)
+        assert exchange.call_count == 3
 
 
 @pytest.mark.slow
@@ -165,10 +163,9 @@ def test_lost_and_repeated_datagrams_change_no_bit_of_a_request():
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = BadNetwork(board.core, config.clock_hz, rate=0.15, seed=0)
         options = {"timeout": 0.1, "patience": 2e-4, "clock": lambda: network.now}
-        with DatagramConnection("board", lambda: network, config, **options) as device:
+        with attach_core(DatagramConnection("board", lambda: network, config, **options)) as device:
             for seed in range(4):
                 assert_golden_bits(device, draw_request(seed, agents=20, links=90))
-            assert not device.fallbacks
     assert min(network.faults["lost"], network.faults["repeated"]) >= 3
 
 
@@ -176,32 +173,12 @@ def test_a_single_sweep_gets_the_first_coupling():
     assert np.array_equal(loop.plan_couplings(2, 0.1, 1), loop.plan_couplings(2, 0.1, 5)[:1])
 
 
-def test_the_host_runs_a_request_for_an_older_bitstream():
-    with (
-        mock.patch("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0),
-        ModelledBoard(LARGE) as board,
-        tmesh.open_device(board.device) as device,
-    ):
-        assert_golden_bits(device, draw_request(0))
-    assert (device.has_loop, device.fallbacks) == (False, {"unsupported": 1})
-    assert not {Command.PURIFY, Command.WEIGH} & {*board.commands}
-
-
-def test_the_host_runs_a_request_that_exceeds_a_memory():
+def test_a_request_that_exceeds_a_memory_is_refused():
     tiny = dataclasses.replace(CONFIGS[LARGE], tensor_states=16)
-    with ModelledBoard(tiny) as board, tmesh.open_device(board.device) as device:
+    with ModelledBoard(tiny) as board, tmesh.open_core(board.device) as device:
         assert_golden_bits(device, draw_request(0, agents=5))
-        assert not device.fallbacks
-        assert_golden_bits(device, draw_request(0, agents=6))
-        assert device.fallbacks == {"capacity": 1}
-
-
-def test_a_program_that_wraps_run_sweeps_sees_every_step():
-    device, request = ModelDevice(SMALL), draw_request(0)
-    with mock.patch.object(device, "run_sweeps", wraps=device.run_sweeps) as sweeps:
-        assert_golden_bits(device, request)
-    steps = sum(3 * len(call.args[1].pairs) * len(call.args[2]) for call in sweeps.call_args_list)
-    assert steps == ModelDevice(SMALL).run_request(request).steps
+        with pytest.raises(NotSupported, match="needs 6 agents, and the engine has room for 5"):
+            device.run_request(draw_request(0, agents=6))
 
 
 @pytest.mark.parametrize(
@@ -225,10 +202,9 @@ def test_a_program_that_wraps_run_sweeps_sees_every_step():
 )
 def test_a_bad_request_is_refused(changes, message):
     with pytest.raises(InvalidInput, match=message):
-        ModelDevice(SMALL).run_request(draw_request(0)._replace(**changes))
+        open_model(SMALL).run_request(draw_request(0)._replace(**changes))
 
 
-@pytest.mark.parametrize(("name", "config"), [("model", CoreConfig(f=14)), ("reference", SMALL)])
-def test_a_request_needs_exact_steps_with_16_fraction_bits(name, config):
-    with pytest.raises(NotSupported, match="lacks the command EVOLVE in Q"):
-        tmesh.open_device(name, config).run_request(draw_request(0))
+def test_a_request_needs_a_tensor_unit():
+    with pytest.raises(NotSupported, match="no tensor unit"):
+        tmesh.open_core("model", "ecpix5-map").run_request(draw_request(0))

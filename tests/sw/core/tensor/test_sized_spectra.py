@@ -7,8 +7,9 @@ import pytest
 from scipy.special import entr
 
 import tmesh
+from tests.sw.cores import open_modelled
 from tests.sw.modelled_board import ModelledBoard
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.devices.software import open_float64, open_golden, open_model
 from tmesh.core.tensor.golden import bounds, sized_jacobi
 from tmesh_sim.operands import draw_structured, expand_bands, spectra
 from tmesh_sim.solver_batches import SLOW_BANDS
@@ -30,13 +31,12 @@ def test_model_has_the_bits_of_the_sized_solver_in_any_batch(n, f):
     raw = np.concatenate([*(spectra(rng, 8, n, f) | draw_structured(rng, 8, n, f)).values()])
     x = raw @ [1, 1j] / 2**f
     whole, short = (sized_jacobi.eigh(raw, f, vectors=vectors) for vectors in (True, False))
-    device = ModelDevice(tmesh.CoreConfig(f=f))
+    device = open_model(tmesh.CoreConfig(f=f))
     for rows in slice(None), slice(0), slice(None, None, 13), 9:
         values, vectors = device.eigh(x[rows])
         np.testing.assert_equal(values * 2**f, np.rint(whole.values[rows] / 64))
         np.testing.assert_equal(vectors * 2**f, np.rint(whole.vectors[rows] / 64) @ [1, 1j])
         np.testing.assert_equal(device.eigvalsh(x[rows]) * 2**f, np.rint(short.values[rows] / 64))
-    assert not device.fallbacks
 
 
 @pytest.mark.parametrize("n", [3, 8])
@@ -44,7 +44,7 @@ def test_model_has_the_bits_of_the_sized_solver_in_any_batch(n, f):
 def test_the_entropy_is_scipys_even_beyond_the_format(n, diagonal):
     x = draw_states(20, n)
     exact = entr(x.diagonal(0, 1, 2).real if diagonal else np.linalg.eigvalsh(x)).sum(axis=1)
-    devices = ModelDevice(CONFIG), GoldenDevice(CONFIG), tmesh.open_device("reference")
+    devices = open_model(CONFIG), open_golden(CONFIG), open_float64()
     tuned, golden, floats = (device.entropy(x, diagonal=diagonal) for device in devices)
     np.testing.assert_equal(tuned, golden)
     np.testing.assert_allclose([tuned, floats], [exact, exact], atol=5e-4)
@@ -54,24 +54,20 @@ def test_the_entropy_is_scipys_even_beyond_the_format(n, diagonal):
 def test_a_flagged_matrix_gets_further_sweeps(n):
     slow = expand_bands(SLOW_BANDS[n][None]) @ [1, 1j] * LSB
     x = np.concatenate([np.eye(n)[None], slow])
-    device = ModelDevice(CONFIG)
+    device = open_model(CONFIG)
     values, vectors = result = device.eigh(x)
     residuals = np.linalg.norm(x @ vectors - vectors * values[:, None], axis=1)
     assert residuals.max() <= bounds.TYPICAL_SIZED_JACOBI[n][1] * LSB
-    np.testing.assert_equal(result, GoldenDevice(CONFIG).eigh(x))
+    np.testing.assert_equal(result, open_golden(CONFIG).eigh(x))
     assert abs(device.eigvalsh(x) - np.linalg.eigvalsh(x)).max() <= 2 * LSB
     assert not device.saturations
 
 
 @pytest.mark.parametrize("config", [CONFIG, "ecpix5-map", "ecpix5-trail"])
-def test_a_boards_host_solves_the_other_sizes_and_counts_each_call(config):
-    x = draw_states(3, 3)
-    with ModelledBoard(config) as board, tmesh.open_device(board.device) as device:
-        for name in "eigh", "eigvalsh", "entropy":
-            np.testing.assert_equal(
-                getattr(device, name)(x), getattr(GoldenDevice(config), name)(x)
-            )
-        assert device.fallbacks == {"unsupported": 3}
+def test_a_board_refuses_the_other_sizes(config):
+    for name in "eigh", "eigvalsh", "entropy":
+        with pytest.raises(tmesh.NotSupported, match="sizes 2 and 4, and only model 3"):
+            getattr(open_modelled(config), name)(draw_states(3, 3))
 
 
 @pytest.mark.parametrize("n", [2, 4])
@@ -80,19 +76,18 @@ def test_a_board_packs_strided_and_doubtful_matrices_alike(n):
     doubtful = x.copy()
     doubtful[70] = np.eye(n) / n
     doubtful[70, 0, 1] = LSB / 2  # only the exact check accepts this much skew
-    golden = GoldenDevice(CONFIG)
-    with ModelledBoard(CONFIG) as board, tmesh.open_device(board.device) as device:
+    golden = open_golden(CONFIG)
+    with ModelledBoard(CONFIG) as board, tmesh.open_core(board.device) as device:
         for batch in x, doubtful:
             np.testing.assert_equal(device.eigvalsh(batch), golden.eigvalsh(batch))
             np.testing.assert_equal(device.entropy(batch), golden.entropy(batch))
-        assert not device.fallbacks
 
 
 def test_lone_results_survive_later_calls_and_other_threads():
     x = draw_states(200, 4)
     with ThreadPoolExecutor(4) as pool:
-        results = list(pool.map(lambda matrix: ModelDevice(CONFIG).eigh(matrix), x))
-    np.testing.assert_equal(results, list(zip(*GoldenDevice(CONFIG).eigh(x), strict=True)))
+        results = list(pool.map(lambda matrix: open_model(CONFIG).eigh(matrix), x))
+    np.testing.assert_equal(results, list(zip(*open_golden(CONFIG).eigh(x), strict=True)))
 
 
 @pytest.mark.parametrize(
@@ -107,4 +102,4 @@ def test_lone_results_survive_later_calls_and_other_threads():
 )
 def test_a_bad_matrix_is_refused(x, error):
     with pytest.raises(tmesh.InvalidInput, match=error):
-        ModelDevice(CONFIG).eigh(x)
+        open_model(CONFIG).eigh(x)

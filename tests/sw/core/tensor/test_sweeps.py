@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import InvalidInput, bloch, density, open_device
+from tmesh import InvalidInput, bloch, density, open_core
 from tmesh.core.tensor.golden import fixed, sweeps
 from tmesh.core.tensor.tuned.sweeps import run_sweeps
 
@@ -56,7 +56,7 @@ def test_a_step_is_a_partial_swap_in_the_first_agents_frame() -> None:
     vectors = Rotation.random(100, rng=0).apply([0, 0, 0.5])
     turns, cosine, sine = Rotation.random(50, rng=1), 0.8, 0.6
     states, couplings = quantise(density(vectors), 16), quantise(np.array([[cosine, sine]]), 16)
-    evolved = open_device("model").run_sweeps(states[:, None], pair_agents(turns, 16), couplings)
+    evolved = open_core("model").run_sweeps(states[:, None], pair_agents(turns, 16), couplings)
     after = bloch(evolved[:, 0] @ [1, 1j] / 2**16)
     a, b = vectors[0::2], turns.apply(vectors[1::2])
     flow = sine**2 * (b - a) - cosine * sine * np.cross(a, b)
@@ -67,4 +67,4 @@ def test_a_step_is_a_partial_swap_in_the_first_agents_frame() -> None:
 def test_a_link_to_an_unknown_agent_is_refused() -> None:
     states, links = np.zeros((1, 1, 2, 2, 2), np.int64), pair_agents(Rotation.identity(1), 16)
     with pytest.raises(InvalidInput, match="links"):
-        open_device("model").run_sweeps(states, links, np.array([[1 << 16, 0]]))
+        open_core("model").run_sweeps(states, links, np.array([[1 << 16, 0]]))

@@ -9,18 +9,17 @@ import pytest
 
 import tmesh
 from tests.sw.core.tensor.joint_operands import CNOT, draw_gates, draw_hyperedges, draw_states
-from tests.sw.modelled_board import ModelledBoard
-from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.devices.precompile import _ModelledBoard as ModelledEngine
-from tmesh.core.isa.commands import Command
+from tests.sw.cores import open_modelled
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices.precompile import ModelledConnection
+from tmesh.core.devices.software import open_float64, open_golden, open_model
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.tuned import circuits
 
 SMALL = "ulx3s-25f-tensor"
 LARGE = "ecpix5-tensor"
-GOLDEN = GoldenDevice(SMALL)
+GOLDEN = open_golden(SMALL)
 
 
 def draw_calls(k, seed=0):
@@ -41,6 +40,12 @@ def assert_golden_bits(device, calls):
         assert np.array_equal(getattr(device, name)(*operands), getattr(GOLDEN, name)(*operands))
 
 
+def assert_refused(device, calls, reason):
+    for name, *operands in calls:
+        with pytest.raises(tmesh.NotSupported, match=reason):
+            getattr(device, name)(*operands)
+
+
 def resize_engine(states, operators):
     return dataclasses.replace(CONFIGS[SMALL], tensor_states=states, tensor_operators=operators)
 
@@ -48,10 +53,9 @@ def resize_engine(states, operators):
 @pytest.mark.parametrize("k", range(2, 7))
 def test_the_kernels_and_the_passes_have_the_golden_bits(k):
     # This engine holds at most two states at a time, and loads its gates in several pages.
-    cramped = ModelledEngine(resize_engine(max(16, 4**k // 2), 4))
-    for seed, device in enumerate([ModelDevice(), cramped]):
+    cramped = open_modelled(resize_engine(max(16, 4**k // 2), 4))
+    for seed, device in enumerate([open_model(), cramped]):
         assert_golden_bits(device, draw_calls(k, seed))
-        assert not device.fallbacks
         assert not device.saturations
 
 
@@ -60,9 +64,9 @@ def test_separate_pairs_join_through_an_identity():
     pairs = (4, 1), (0, 5), (3, 2), (1, 3)
     gates = [(u, pair) for (u, _), pair in zip(draw_gates(rng, 2, 4, 0), pairs, strict=True)]
     operands = gates, draw_states(rng, 1, 6), [range(6)]
-    for device in ModelDevice(), ModelledEngine(SMALL):
+    for device in open_model(), open_modelled(SMALL):
         assert_golden_bits(device, [("evolve_hyperedges", *operands)])
-    exact = tmesh.open_device("reference").evolve_hyperedges(*operands)
+    exact = open_float64().evolve_hyperedges(*operands)
     assert abs(GOLDEN.evolve_hyperedges(*operands) - exact).max() < 2e-4
 
 
@@ -76,7 +80,7 @@ def test_the_size_of_a_batch_changes_no_bit(k, monkeypatch):
     states = draw_states(rng, 1, 200)
     calls = [("apply_gates", gates, batch) for batch in (x, x[1], x[:20])]
     calls += [("evolve_hyperedges", gates, states, draw_hyperedges(rng, 200, k, 30), 2)]
-    assert_golden_bits(ModelDevice(), calls)
+    assert_golden_bits(open_model(), calls)
 
 
 def test_the_kernel_clips_and_flags_like_the_golden_model():
@@ -94,56 +98,42 @@ def test_the_kernel_clips_and_flags_like_the_golden_model():
     assert outcomes == {False, True}
 
 
-def test_a_state_that_grows_beyond_1_is_reported_alike_on_all_devices(caplog):
+def test_a_state_that_grows_beyond_1_is_reported_or_refused(caplog):
     gates = [((1 + 0.9 * 2**-10) * np.eye(4), (0, 1))] * 2
     up = np.diag([1.0, 0])
     calls = [
         ("apply_gates", gates, np.kron(up, up)),
         ("evolve_hyperedges", gates, [up, up], [(0, 1)]),
     ]
-    for device in GoldenDevice(), ModelDevice(), ModelledEngine(SMALL):
+    for device in open_golden(), open_model():
         assert_golden_bits(device, calls)
         assert device.saturations == 2
-    assert device.fallbacks == {"capacity": 2}
+    assert_refused(open_modelled(SMALL), calls, "overflows")
     assert "results may be wrong" in caplog.text
 
 
 def test_an_engine_names_the_hyperedge_that_vanishes_in_a_later_repeat():
     lower = np.eye(2, k=1)
-    device = ModelledEngine(SMALL)
+    device = open_modelled(SMALL)
     with pytest.raises(tmesh.InvalidInput, match=r"weight 0 of hyperedges\[0\]"):
         device.evolve_hyperedges([(lower, (1,))], [np.eye(2) / 2] * 2, [(0, 1)], repeats=2)
     assert_golden_bits(device, draw_calls(2))
-    assert not device.fallbacks
 
 
-def test_the_host_computes_what_exceeds_the_state_memory():
-    device = ModelledEngine(resize_engine(32, 4))
-    assert_golden_bits(device, draw_calls(4))
-    assert device.fallbacks == {"capacity": 3}
+def test_a_call_that_exceeds_the_state_memory_is_refused():
+    assert_refused(open_modelled(resize_engine(32, 4)), draw_calls(4), "states, .* room for 32")
 
 
-def test_a_narrow_format_keeps_the_bits_of_joint_states():
-    assert_golden_bits(ModelDevice(CoreConfig(f=12)), draw_calls(3))
-
-
-@pytest.mark.parametrize("config", [LARGE, "ecpix5-map"])
-def test_the_host_computes_for_an_older_bitstream(config):
-    with (
-        mock.patch("tmesh.core.isa.identity.TENSOR_HAS_TILES", 0),
-        ModelledBoard(config) as board,
-        tmesh.open_device(board.device) as device,
-    ):
-        assert_golden_bits(device, draw_calls(3))
-    assert not device.has_tiles
-    assert device.fallbacks == {"unsupported": 3}
-    assert Command.TILES not in board.commands
+def test_a_board_for_robots_refuses_joint_states():
+    assert_refused(open_modelled("ecpix5-map"), draw_calls(3), "no tensor unit")
 
 
 def test_an_engine_gets_each_call_in_one_exchange():
-    exchange = ModelledEngine._exchange
-    with mock.patch.object(ModelledEngine, "_exchange", autospec=True, side_effect=exchange) as spy:
-        device = ModelledEngine(LARGE)
+    exchange = ModelledConnection._exchange
+    with mock.patch.object(
+        ModelledConnection, "_exchange", autospec=True, side_effect=exchange
+    ) as spy:
+        device = open_modelled(LARGE)
         spy.reset_mock()
         assert_golden_bits(device, draw_calls(3))
     assert spy.call_count == 3
@@ -156,27 +146,25 @@ def test_a_verilated_engine_has_the_golden_bits(config, k):
     rng = np.random.default_rng(k)
     product = "kron", draw_states(rng, k - 1, 2)[1], draw_states(rng, 1, 2)[1]
     trace = "partial_trace", draw_states(rng, k, 2)[1], [0, k - 1]
-    with tmesh.open_device("verilator", config) as device:
+    with tmesh.open_core("verilator", config) as device:
         assert_golden_bits(device, [*draw_calls(k), product, trace])
-    assert not device.fallbacks
 
 
 @pytest.mark.slow
 def test_the_large_engine_meets_its_cycles_for_a_circuit_and_for_interference():
     rng = np.random.default_rng(0)
     hyperedges = np.arange(400).reshape(100, 4)
-    with tmesh.open_device("verilator", LARGE) as device:
+    with tmesh.open_core("verilator", LARGE) as device:
         start = device.cycles
         device.apply_gates(draw_gates(rng, 6, 200, singles=0), np.eye(64) / 64)
         middle = device.cycles
         device.evolve_hyperedges(tmesh.plan_interference(4), draw_states(rng, 1, 400), hyperedges)
         assert 4 < (middle - start) / (200 * 256) <= 6.5
         assert (device.cycles - middle) / 100 <= 700
-    assert not device.fallbacks
 
 
 def test_many_hyperedges_never_hold_all_their_joint_states():
-    device = ModelDevice()
+    device = open_model()
     operands = tmesh.plan_interference(6), [np.diag([0.9, 0.1])] * 6000
     device.evolve_hyperedges(*operands, [range(6)])  # this compiles the kernels
     tracemalloc.start()

@@ -9,7 +9,7 @@ from scipy.stats import unitary_group
 
 import tmesh
 from tests.sw.core.tensor.joint_operands import CNOT, LSB, draw_gates, draw_states
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.joint.gates import read_gates
 from tmesh.core.tensor.joint.states import FORMAT
@@ -112,8 +112,8 @@ def test_gates_at_a_limit_of_weakness_count_as_in_numpy(angle):
 def test_a_long_circuit_keeps_the_golden_bits_while_qubits_take_turns_in_the_lanes(k, count):
     rng = np.random.default_rng(k)
     operands = draw_gates(rng, k, 60), draw_states(rng, k, count)
-    expected = GoldenDevice().apply_gates(*operands)
-    assert np.array_equal(ModelDevice().apply_gates(*operands), expected)
+    expected = open_golden().apply_gates(*operands)
+    assert np.array_equal(open_model().apply_gates(*operands), expected)
 
 
 def test_a_gate_keeps_its_entries_in_any_layout():

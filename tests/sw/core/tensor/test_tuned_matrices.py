@@ -10,12 +10,12 @@ from unittest import mock
 import numpy as np
 import pytest
 
-from tests.sw.core.devices.test_tuned import FORMATS, compare, draw_hermitian, draw_operands
+from tests.sw.core.devices.test_tuned import compare, draw_hermitian, draw_operands
 from tmesh import density
 from tmesh.core.compiler import emitting, loading, tracing
-from tmesh.core.config import CoreConfig
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.devices.precompile import StagedDevice
+from tmesh.core.config import DEFAULT_ENGINE
+from tmesh.core.devices.precompile import open_staged
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
 from tmesh.core.tensor import results, rounding
@@ -27,6 +27,9 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 #: A batch that is long enough for the kernels, and ends within a vector.
 COUNT = FEW_MATRICES + 3
+
+#: The fraction bits of a tensor engine.
+F = 16
 
 SWAP = np.eye(4)[[0, 2, 1, 3]]
 
@@ -42,13 +45,13 @@ def draw_states(rng, *shape, length=None):
     return density(vectors / np.linalg.norm(vectors, axis=-1, keepdims=True) * lengths)
 
 
-def draw_commands(rng, f):
+def draw_commands(rng):
     """Draw operands (u, x): extreme ones, and states whose weights range from 0 to above 2."""
-    u, x = (rng.permutation(draw_operands(rng, f, 200, 4, 4, 2)) for _ in range(2))
+    u, x = (rng.permutation(draw_operands(rng, F, 200, 4, 4, 2)) for _ in range(2))
     operators = draw_unitaries(rng, 1001) * 2 ** rng.uniform(-5, 0.8, (1001, 1, 1))
     operators[:50] = np.eye(4) * np.repeat(2.0 ** np.arange(-4, 1), 10)[:, None, None]
-    states = fixed.block_diagonal(*integers(draw_states(rng, 2, 1001), Q(2, f)))
-    return np.concatenate([u, integers(operators, Q(2, f))]), np.concatenate([x, states])
+    states = fixed.block_diagonal(*integers(draw_states(rng, 2, 1001), Q(2, F)))
+    return np.concatenate([u, integers(operators, Q(2, F))]), np.concatenate([x, states])
 
 
 def attempt(device, name, *operands, **options):
@@ -84,31 +87,29 @@ def count_slow_rows():
         yield rows
 
 
-def compare_call(f, name, *operands, is_quick=False, **options):
+def compare_call(name, *operands, is_quick=False, **options):
     """Assert that all three ways answer alike. If `is_quick`, NumPy checks at most a shared U."""
-    config = CoreConfig(f=f)
-    expected = attempt(GoldenDevice(config), name, *operands, **options)
-    for device in (ModelDevice(config), StagedDevice(config)):
+    expected = attempt(open_golden(), name, *operands, **options)
+    for device in (open_model(), open_staged()):
         with count_slow_rows() as rows:
             assert attempt(device, name, *operands, **options) == expected
         assert not (is_quick and (rows["checked"] > 1 or isinstance(expected[0], str)))
     return expected
 
 
-@pytest.mark.parametrize("f", FORMATS)
 @pytest.mark.parametrize("opcode", DATAPATH, ids=lambda opcode: opcode.name)
-def test_a_command_gives_the_golden_bits(opcode, f):
-    u, x = draw_commands(np.random.default_rng([f, opcode]), f)
-    assert 0 < compare(CoreConfig(f=f), lambda device: device.run_command(opcode, u, x)) < len(x)
-    assert opcode != Opcode.EVOLVE or 0 < fixed.execute(opcode, u, x, f).vanished.sum() < len(x)
+def test_a_command_gives_the_golden_bits(opcode):
+    u, x = draw_commands(np.random.default_rng([F, opcode]))
+    assert 0 < compare(DEFAULT_ENGINE, lambda device: device.run_command(opcode, u, x)) < len(x)
+    assert opcode != Opcode.EVOLVE or 0 < fixed.execute(opcode, u, x, F).vanished.sum() < len(x)
 
 
 def test_a_command_takes_any_batch():
-    u, x = (each[-COUNT:] for each in draw_commands(np.random.default_rng(0), 16))
+    u, x = (each[-COUNT:] for each in draw_commands(np.random.default_rng(0)))
     x.flags.writeable = False
     layouts = [(u, x), (u[::-1], np.asfortranarray(x)), (u[:1], x), (u, x.astype(np.int32))]
     for operands in [*layouts, (None, x), (u[:0], x[:0])]:
-        compare("default", lambda device, x=operands: device.run_command(Opcode.EVOLVE, *x))
+        compare(DEFAULT_ENGINE, lambda device, x=operands: device.run_command(Opcode.EVOLVE, *x))
 
 
 @pytest.mark.parametrize("name", ["u", "x"])
@@ -116,48 +117,46 @@ def test_a_command_refuses_numbers_beyond_its_format(name):
     operands = dict(zip("ux", np.zeros((2, COUNT, 4, 4, 2), dtype=np.int64), strict=True))
     operands[name][-1, 3, 0, 1] = 1 << 17
     with pytest.raises(InvalidInput, match=f"{name} holds {1 << 17}"):
-        ModelDevice().run_command(Opcode.KRON, **operands)
+        open_model().run_command(Opcode.KRON, **operands)
 
 
-@pytest.mark.parametrize("f", FORMATS)
-def test_valid_matrices_take_one_pass_and_get_the_golden_bits(f):
-    rng, lsb = np.random.default_rng(f), 2.0**-f
+def test_valid_matrices_take_one_pass_and_get_the_golden_bits():
+    rng, lsb = np.random.default_rng(F), 2.0**-F
     a, b = draw_states(rng, 2, 1001)
     poles = density(np.concatenate([np.eye(3), -np.eye(3), np.zeros((1, 3))]))
     a[:49], b[:49] = np.repeat(poles, 7, axis=0), np.tile(poles, (7, 1, 1))
     a[100:300] = density(rng.integers(-8, 9, (200, 3)) / 16 + rng.integers(-1, 2, (200, 3)) * lsb)
     b[100:300] = density(rng.integers(-2, 3, (200, 3)) / 4)  # products that are ties
     x = draw_hermitian(rng, 1001, 4, rng.uniform(0, 0.98, (1001, 1, 1)))
-    x[:200] = np.rint(x[:200] * 2 ** (f - 3)) * lsb / 2
+    x[:200] = np.rint(x[:200] * 2 ** (F - 3)) * lsb / 2
     skew = rng.uniform(-1, 1, x.shape) * (1 + 1j) * lsb / 40
     unitaries, symmetric = draw_unitaries(rng, 1001), (np.eye(4) + SWAP) / 2
     for u in (unitaries, unitaries[0], unitaries[1] * 0.7, symmetric, SWAP, -1j * np.eye(4)):
-        compare_call(f, "evolve", u, a + skew[:, :2, :2], b, weight=True, is_quick=True)
-        compare_call(f, "conjugate", u, 1.9 * x + skew, is_quick=True)
-    compare_call(f, "kron", 1.9 * x[:, :2, 2:], b, is_quick=True)
+        compare_call("evolve", u, a + skew[:, :2, :2], b, weight=True, is_quick=True)
+        compare_call("conjugate", u, 1.9 * x + skew, is_quick=True)
+    compare_call("kron", 1.9 * x[:, :2, 2:], b, is_quick=True)
     for keep in (0, 1):
-        compare_call(f, "partial_trace", x + skew, keep, is_quick=True)
+        compare_call("partial_trace", x + skew, keep, is_quick=True)
     for kappa in (1, 8):
-        compare_call(f, "purify", a + skew[:, :2, :2], kappa, is_quick=True)
-    compare_call(f, "purity", a, is_quick=True)
+        compare_call("purify", a + skew[:, :2, :2], kappa, is_quick=True)
+    compare_call("purity", a, is_quick=True)
 
 
-@pytest.mark.parametrize("f", [8, 16])
-def test_drifted_states_take_one_pass_and_get_the_golden_bits(f):
-    rng, drift = np.random.default_rng(f), 2.0**-7
+def test_drifted_states_take_one_pass_and_get_the_golden_bits():
+    rng, drift = np.random.default_rng(F), 2.0**-7
     u = draw_unitaries(rng, COUNT) * (1 + 2**-11)
     a, b = draw_states(rng, 2, COUNT, length=1 + rng.uniform(-1, 0.7, (2, COUNT, 1)) * drift)
     a[:9], b[:9], u[:9] = np.diag([1.002, -0.002]), np.diag([1, 0]), SWAP * (1 + 2**-11 * 1.5)
     a = a * (1 + rng.uniform(-0.7, 0.7, (COUNT, 1, 1)) * drift)
     joint = np.einsum("nij,nkl->nikjl", a, b).reshape(-1, 4, 4)
-    assert compare_call(f, "evolve", u, a, b, weight=True, is_quick=True)[1] or f == 8
+    assert compare_call("evolve", u, a, b, weight=True, is_quick=True)[1]
     for kappa in (1, 2):
-        compare_call(f, "purify", a, kappa, is_quick=True)
+        compare_call("purify", a, kappa, is_quick=True)
     for x in (a, joint):
-        compare_call(f, "entropy", x, is_quick=True)
-        compare_call(f, "entropy", x, diagonal=True, is_quick=True)
-        compare_call(f, "eigvalsh", x, is_quick=True)
-        compare_call(f, "eigh", x, is_quick=True)
+        compare_call("entropy", x, is_quick=True)
+        compare_call("entropy", x, diagonal=True, is_quick=True)
+        compare_call("eigvalsh", x, is_quick=True)
+        compare_call("eigh", x, is_quick=True)
 
 
 def test_matrices_of_any_layout_and_type_get_the_golden_bits():
@@ -173,17 +172,17 @@ def test_matrices_of_any_layout_and_type_get_the_golden_bits():
         lambda m: np.broadcast_to(m[:, None], (COUNT, 2, *m.shape[1:])),
     ]
     for change in changes:
-        compare_call(16, "evolve", u[0], change(a), change(b), weight=True, is_quick=True)
-        compare_call(16, "kron", change(a), change(b), is_quick=True)
-        compare_call(16, "conjugate", change(u), change(x), is_quick=True)
-        compare_call(16, "partial_trace", change(x), is_quick=True)
-    compare_call(16, "evolve", u[:3, None, None], a[:7, None], b[:9], weight=True, is_quick=True)
-    compare_call(16, "evolve", u, a[0], b[:1], is_quick=True)
-    compare_call(16, "evolve", u[:1, None], a, b, is_quick=True)
-    compare_call(16, "conjugate", SWAP.astype(int).tolist(), x, is_quick=True)
-    compare_call(16, "conjugate", u, x[0], is_quick=True)
-    compare_call(16, "interfere", a, b, is_quick=True)
-    compare_call(16, "evolve", u[:0, None], a, b, weight=True)
+        compare_call("evolve", u[0], change(a), change(b), weight=True, is_quick=True)
+        compare_call("kron", change(a), change(b), is_quick=True)
+        compare_call("conjugate", change(u), change(x), is_quick=True)
+        compare_call("partial_trace", change(x), is_quick=True)
+    compare_call("evolve", u[:3, None, None], a[:7, None], b[:9], weight=True, is_quick=True)
+    compare_call("evolve", u, a[0], b[:1], is_quick=True)
+    compare_call("evolve", u[:1, None], a, b, is_quick=True)
+    compare_call("conjugate", SWAP.astype(int).tolist(), x, is_quick=True)
+    compare_call("conjugate", u, x[0], is_quick=True)
+    compare_call("interfere", a, b, is_quick=True)
+    compare_call("evolve", u[:0, None], a, b, weight=True)
 
 
 def draw_doubtful(rng, name, lsb):
@@ -226,13 +225,12 @@ def draw_doubtful(rng, name, lsb):
     return [u, rho, rho], [[*operators, *faint, 0 * u], states, states]
 
 
-@pytest.mark.parametrize("f", [8, 16])
 @pytest.mark.parametrize(
     "name", ["kron", "conjugate", "partial_trace", "evolve", "eigvalsh", "entropy"]
 )
-def test_one_doubtful_matrix_gets_the_verdict_of_the_exact_checks(name, f):
-    rng = np.random.default_rng(f)
-    valid, doubtful = draw_doubtful(rng, name, 2.0**-f)
+def test_one_doubtful_matrix_gets_the_verdict_of_the_exact_checks(name):
+    rng = np.random.default_rng(F)
+    valid, doubtful = draw_doubtful(rng, name, 2.0**-F)
     for place, candidates in enumerate(doubtful):
         refusals = 0
         for n, candidate in enumerate(candidates):
@@ -240,11 +238,11 @@ def test_one_doubtful_matrix_gets_the_verdict_of_the_exact_checks(name, f):
             operands[place][-1 - n % 9] = candidate
             if place == 0 and name in ("conjugate", "evolve") and n % 2:
                 operands[0] = candidate
-            refusals += isinstance(compare_call(f, name, *operands)[0], str)
+            refusals += isinstance(compare_call(name, *operands)[0], str)
         assert 6 < refusals < len(candidates) - 6
 
 
-@pytest.mark.parametrize("kind", [ModelDevice, StagedDevice])
+@pytest.mark.parametrize("kind", [open_model, open_staged])
 def test_numpy_checks_only_the_matrix_that_lies_on_a_limit(kind):
     a = draw_states(np.random.default_rng(0), COUNT, length=0.5)
     x = np.array([np.kron(rho, rho) for rho in a])
@@ -259,7 +257,7 @@ def test_numpy_checks_only_the_matrix_that_lies_on_a_limit(kind):
     assert rows == {"checked": 2, "corrected": 1}
 
 
-@pytest.mark.parametrize("kind", [ModelDevice, StagedDevice])
+@pytest.mark.parametrize("kind", [open_model, open_staged])
 def test_a_loop_on_pure_states_stays_in_compiled_code(kind):
     rng, device = np.random.default_rng(0), kind()
     gate = np.kron(*np.linalg.qr(draw_unitaries(rng, 2)[:, :2, :2]).Q)
@@ -272,28 +270,23 @@ def test_a_loop_on_pure_states_stays_in_compiled_code(kind):
 
 
 def test_an_engine_gets_no_copies_of_a_shared_or_missing_operator():
-    a, device = draw_states(np.random.default_rng(0), 2, COUNT), StagedDevice()
-    with mock.patch.object(
-        unit := device._drivers.tensor, "execute", wraps=unit.execute
-    ) as execute:
+    a, device = draw_states(np.random.default_rng(0), 2, COUNT), open_staged()
+    with mock.patch.object(unit := device._unit, "execute", wraps=unit.execute) as execute:
         device.eigh(device.kron(*device.evolve(SWAP, a, a)))
     operators = [call.args[1] for call in execute.call_args_list]
     assert [(u.shape, u.strides[0]) for u in operators] == [((2 * COUNT, 4, 4, 2), 0)] * 3
 
 
-@pytest.mark.parametrize("f", [8, 16])
-def test_states_at_their_limits_are_clipped_counted_and_shortened_alike(f):
-    rng, lsb, saturations = np.random.default_rng(f), 2.0**-f, 0
+def test_states_at_their_limits_are_clipped_counted_and_shortened_alike():
+    rng, lsb, saturations = np.random.default_rng(F), 2.0**-F, 0
     edge = np.diag([1 + 7 * lsb, -3 * lsb])
     for u in (np.eye(4) * (1 + 3 * lsb), -1j * SWAP * (1 + 3 * lsb)):
-        compare_call(f, "evolve", u, [edge] * COUNT, edge, weight=True)
+        compare_call("evolve", u, [edge] * COUNT, edge, weight=True)
     for weight in np.linspace(0.07, 0.4, 12):
         a, b = draw_states(rng, 2, COUNT, length=1 + 3 * lsb)
         u = np.diag([1, weight, weight, weight]) @ draw_unitaries(rng)
-        compare_call(f, "evolve", u, a, b, weight=True)
-        saturations += compare_call(f, "evolve", np.diag([weight, 0, 1, 0]), [edge] * COUNT, edge)[
-            1
-        ]
+        compare_call("evolve", u, a, b, weight=True)
+        saturations += compare_call("evolve", np.diag([weight, 0, 1, 0]), [edge] * COUNT, edge)[1]
     assert saturations
 
 
@@ -311,15 +304,15 @@ def test_bad_shapes_types_and_options_keep_their_errors():
         ("partial_trace", a),
         ("partial_trace", [SWAP / 2] * COUNT, 2),
     ]
-    assert all(isinstance(compare_call(16, *call)[0], str) for call in calls)
-    with pytest.raises(NotSupported, match="no matrices"):
-        ModelDevice("ulx3s-25f-trail").kron(a, a)
+    assert all(isinstance(compare_call(*call)[0], str) for call in calls)
+    with pytest.raises(NotSupported, match="no tensor unit"):
+        open_model("ulx3s-25f-trail").kron(a, a)
 
 
 def test_a_few_matrices_need_no_compiler():
     program = f"""
 import sys, numpy as np, tmesh
-device, a = tmesh.open_device("model"), [np.eye(2) / 2] * {FEW_MATRICES}
+device, a = tmesh.open_core("model"), [np.eye(2) / 2] * {FEW_MATRICES}
 device.evolve(np.eye(4), a, device.purify(a, 2))
 device.partial_trace(device.conjugate(np.eye(4), device.kron(a, a)))
 assert "llvmlite" not in sys.modules
@@ -338,9 +331,9 @@ def retarget(monkeypatch, features):
 @pytest.mark.parametrize("features", ["", "+avx512f"])
 def test_the_loops_for_other_processors_give_the_golden_bits(features, monkeypatch):
     retarget(monkeypatch, features)
-    u, x = draw_commands(np.random.default_rng(0), 16)
+    u, x = draw_commands(np.random.default_rng(0))
     for opcode in (Opcode.EVOLVE, Opcode.EIGENVECTORS_4):
-        assert compare("default", lambda device, code=opcode: device.run_command(code, u, x))
+        assert compare(DEFAULT_ENGINE, lambda device, code=opcode: device.run_command(code, u, x))
 
 
 @pytest.mark.parametrize("rows", [0, 1, 3, 5, tracing.BLOCK, tracing.BLOCK + 1])
@@ -352,7 +345,7 @@ def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
 
 @pytest.mark.slow
 def test_the_bits_hold_on_a_processor_without_wide_vectors(tmp_path):
-    command = [sys.executable, "-m", "pytest", "-q", __file__, "-k", "golden and 16"]
+    command = [sys.executable, "-m", "pytest", "-q", __file__, "-k", "golden"]
     settings = {"NUMBA_CPU_NAME": "generic", "NUMBA_CPU_FEATURES": "", "TMESH_CACHE": str(tmp_path)}
     done = subprocess.run(command, env=os.environ | settings, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout

@@ -5,7 +5,7 @@ import itertools
 import numpy as np
 import pytest
 
-from tmesh import InvalidInput, Transaction, open_device
+from tmesh import InvalidInput, Transaction, open_core
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.blocks.agenda import (
     Agenda,
@@ -20,7 +20,7 @@ from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.transactions.stages import ABORT, COMMIT, UNDECIDED, VERDICTS
 
-DEVICE = open_device("model", "ecpix5-tensor")
+DEVICE = open_core("model", "ecpix5-tensor")
 
 
 def state(groups=(), beliefs=(), entries=(), height=0):

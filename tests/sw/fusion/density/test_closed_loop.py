@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tests.sw.fusion.density.meshes import build_links, draw_lies, list_pairs, measure_links
-from tmesh.core.devices.model import GoldenDevice
+from tmesh.core.devices.software import open_golden
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import check_triangles
@@ -55,7 +55,7 @@ def test_the_sheaf_check_weighs_each_triangle_once(agents):
     graph.remove_edges_from([(0, 1), (2, 5)])
     pairs = list_pairs(graph)
     rotations, _ = measure_links(pairs, draw_lies(len(pairs), 0.15), noise=2)
-    links, core = build_links(pairs, rotations), FusionCore(tmesh.open_device("model", ENGINE))
+    links, core = build_links(pairs, rotations), FusionCore(tmesh.open_core("model", ENGINE))
     triangles = weigh_triangles(links, core.quantise(links.rotations), core)
 
     number = {pair: row for row, pair in enumerate(map(tuple, pairs.tolist()))}
@@ -96,7 +96,7 @@ def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
     lies = np.zeros(len(BAND))
     lies[[7, 27, 47]] = 50, 90, 130  # equal ones would raise doubt
     rotations, truth = measure_links(BAND, lies)
-    with tmesh.open_device("verilator", ENGINE) as engine:
+    with tmesh.open_core("verilator", ENGINE) as engine:
         client = engine._client
         with (
             mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange,
@@ -249,5 +249,5 @@ def test_the_bits_of_the_loop_are_fixed(shape, lie, share, digest):
     mesh = draw_wide_mesh(shape, 40, lie, share, seed=5)
     evidence = state_links(mesh.pairs, mesh.rotations)
     reports = {agent: encode_evidence(own, agent) for agent, own in enumerate(evidence)}
-    for device in GoldenDevice(ENGINE), tmesh.open_device("model", ENGINE):
+    for device in open_golden(ENGINE), tmesh.open_core("model", ENGINE):
         assert collapse(reports, 40, 13, device).verdict.digest.hex()[:16] == digest

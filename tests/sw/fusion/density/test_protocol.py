@@ -12,7 +12,7 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tests.sw.fusion.builders import state_yaws, turn_about_z
-from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh.support.compiled import stop_interpreting
@@ -50,7 +50,7 @@ def test_the_gossip_alone_is_about_as_accurate_as_least_squares_that_knows_the_l
 
 
 def test_without_rivals_and_with_the_identity_for_u_no_frames_are_found():
-    class IdleCore(ModelDevice):
+    class IdleCore(open_model):
         def run_sweeps(self, states, links, couplings):
             identities = np.broadcast_to([1 << 16, 0], couplings.shape)
             return super().run_sweeps(states, links, identities)
@@ -187,7 +187,7 @@ def test_a_trace_changes_nothing_else():
 
 def test_the_golden_model_gives_the_bits_of_the_compiled_one():
     evidence = draw_mesh(6, 0, 1, "deceive-one").to_evidence()
-    assert tmesh.fuse(evidence, device=GoldenDevice("ulx3s-25f-tensor")) == tmesh.fuse(evidence)
+    assert tmesh.fuse(evidence, device=open_golden("ulx3s-25f-tensor")) == tmesh.fuse(evidence)
 
 
 @pytest.mark.parametrize("tolerance", [0.01, 1, 90, 180])

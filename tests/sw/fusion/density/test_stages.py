@@ -7,9 +7,10 @@ from scipy.spatial.transform import Rotation
 from scipy.stats import entropy
 
 from tests.sw.fusion.builders import state_yaws
-from tmesh import fuse, open_device
+from tmesh import fuse, open_core
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices import TensorEngine
+from tmesh.core.tensor.host import GoldenTensor
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
@@ -41,16 +42,15 @@ def test_a_sweep_is_the_unitary_step_on_each_link(sweep):
     np.testing.assert_allclose(after, np.einsum("naij,kji->nak", rho, PAULI).real, atol=2e-4)
 
 
-@pytest.mark.parametrize("config", ["ecpix5", "ecpix5-tensor"])
-def test_the_snapshots_hold_the_states_of_the_device(config):
-    class FrozenDevice(ModelDevice):
+def test_the_snapshots_hold_the_states_of_the_device():
+    class FrozenUnit(GoldenTensor):
         def run_sweeps(self, states, links, couplings):
-            return states
+            return states, 0
 
     evidence = measure_graph(nx.complete_graph(5), np.random.default_rng(2)).to_evidence()
     frozen, moving = (
         fuse(evidence, device=device, trace=True).stages.read_bloch_vectors(common=False)[:5]
-        for device in (FrozenDevice(CONFIGS[config]), open_device("model", config))
+        for device in (TensorEngine(FrozenUnit(CONFIGS["ecpix5-tensor"])), open_core())
     )
     assert (frozen == moving[0]).all()
     assert (moving[1:] != moving[0]).any(axis=(1, 2, 3)).all()

@@ -12,8 +12,8 @@ import pytest
 
 from tests.sw.fusion.transactions.oracle import check_ruling
 from tests.sw.fusion.transactions.test_promises import SEED, draw_beliefs
-from tmesh import open_device
-from tmesh.core.devices.model import GoldenDevice
+from tmesh import open_core
+from tmesh.core.devices.software import open_golden
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.stages import VERDICTS, run_batch
 
@@ -33,7 +33,7 @@ def draw_batch(transactions, witnesses):
 
 
 def judge(beliefs, device=None, faults=None):
-    core = FusionCore(device or open_device("model", LARGE))
+    core = FusionCore(device or open_core("model", LARGE))
     return run_batch(core, beliefs, (beliefs.shape[1] - 1) // 3 if faults is None else faults)
 
 
@@ -79,7 +79,7 @@ def test_no_row_affects_another(transactions, witnesses):
 
 def test_the_kernels_give_the_bits_of_the_golden_models():
     beliefs = draw_batch(40, 5)
-    assert_equal(judge(beliefs), judge(beliefs, GoldenDevice(LARGE)))
+    assert_equal(judge(beliefs), judge(beliefs, open_golden(LARGE)))
 
 
 def test_an_empty_batch_has_empty_results():
@@ -88,7 +88,7 @@ def test_an_empty_batch_has_empty_results():
 
 
 def test_equal_rows_all_pass_through_the_core():
-    one, many = (FusionCore(open_device("model", LARGE)) for _ in range(2))
+    one, many = (FusionCore(open_core("model", LARGE)) for _ in range(2))
     run_batch(one, np.ones((1, 4)), 1)
     run_batch(many, np.ones((300, 4)), 1)
     assert all(one.operations.values())
@@ -124,9 +124,8 @@ def test_an_engine_computes_a_batch_with_the_bits_of_the_model(config, transacti
     """From 70 transactions on, and with 43 or 300 witnesses, the links exceed their memory."""
     beliefs = draw_batch(transactions, witnesses)
     beliefs[transactions // 20 :] = 0.5 + abs(beliefs[transactions // 20 :] - 0.5)  # all are kept
-    with open_device("verilator", config) as engine:
+    with open_core("verilator", config) as engine:
         assert_equal(judge(beliefs, engine), judge(beliefs))
-        assert not engine.fallbacks
         assert not engine.saturations
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.sw.fusion.transactions.test_promises import draw_beliefs, fuse_beliefs
 from tests.sw.fusion.vectors import EVIDENCE
-from tmesh import InvalidInput, NotSupported, Transaction, fuse, open_device
+from tmesh import InvalidInput, Transaction, fuse, open_core
 from tmesh.fusion import Ruling, Value, check_report, encode_evidence
 from tmesh.fusion.plain import describe_evidence, parse_evidence
 
@@ -66,7 +66,7 @@ def test_the_bytes_are_those_of_the_manual():
         Value.decode(b"\x82\x01\x03pay\x03")
 
 
-@pytest.mark.parametrize("config", ["default", "narrow", "icebreaker", "ulx3s-25f-trail"])
+@pytest.mark.parametrize("config", ["default", "ulx3s-25f-tensor", "ulx3s-25f-trail"])
 def test_no_configuration_changes_a_bit(config):
     assert fuse_beliefs(CLOSE_VOTE, config=config) == fuse_beliefs(CLOSE_VOTE)
 
@@ -74,11 +74,6 @@ def test_no_configuration_changes_a_bit(config):
 def test_the_close_votes_of_the_test_vectors_lie_on_both_sides_of_the_limit():
     assert fuse(EVIDENCE["barely undecided transaction"]).value.verdict == "undecided"
     assert fuse(EVIDENCE["barely committed transaction"]).value.verdict == "commit"
-
-
-def test_the_floating_point_device_is_refused():
-    with pytest.raises(NotSupported, match="needs an exact core"):
-        fuse_beliefs(CLOSE_VOTE, device="reference")
 
 
 @pytest.mark.slow
@@ -96,10 +91,9 @@ def test_an_engine_computes_all_stages_with_the_bits_of_the_model(name, config, 
     rng = np.random.default_rng(0)
     cases = [own for title, own in EVIDENCE.items() if "transaction" in title]
     cases += [[Transaction("pay", belief) for belief in draw_beliefs(n, rng)] for n in sizes]
-    with open_device(name, config) as engine:
+    with open_core(name, config) as engine:
         for evidence in cases:
             fused = fuse(evidence, device=engine)
             assert fused == fuse(evidence)
             assert all(fused.operations.values())
-        assert not engine.fallbacks
         assert not engine.saturations

@@ -7,7 +7,7 @@ from unittest import mock
 import pytest
 
 from tests.sw.fusion.vectors import PATH
-from tmesh import open_device, plan_interference
+from tmesh import open_core, plan_interference
 from tmesh.fusion import collapse
 from tmesh.fusion.transactions import groups, stages
 
@@ -51,7 +51,7 @@ CHANGES = {
 
 def passes_vectors():
     vectors = [own for name, own in json.loads(PATH.read_bytes()).items() if "transaction" in name]
-    with open_device("model", "ecpix5-tensor") as device:
+    with open_core("model", "ecpix5-tensor") as device:
         for vector in vectors:
             reports = dict(enumerate(map(bytes.fromhex, vector["reports"])))
             value = collapse(reports, len(reports), vector["faults"], device).verdict

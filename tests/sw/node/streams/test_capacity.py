@@ -14,6 +14,7 @@ from tests.sw.node.test_streams import await_certificate
 from tmesh.cli import main
 from tmesh.consensus.streams import StreamName, TickCertificate
 from tmesh.consensus.streams.message import MAX_CHECKPOINT_BYTES, CheckpointMessage
+from tmesh.fusion import Fused
 from tmesh.node import collapser
 from tmesh.node.home import SWARM
 from tmesh.node.network.envelope import Envelope, Subject
@@ -48,7 +49,7 @@ def starts(monkeypatch):
 
     def fuse(job, device):
         checkpoints.append(job.checkpoint)
-        return later if job.checkpoint else first
+        return Fused(later if job.checkpoint else first, 0, {})
 
     monkeypatch.setattr(collapser, "_fuse", fuse)
     return checkpoints

@@ -11,6 +11,7 @@ import tmesh
 from tests.sw.node.swarms import make_swarm, now, running, simulated
 from tests.sw.node.test_streams import await_certificate
 from tmesh.consensus.genesis import SectionRules
+from tmesh.fusion import Fused
 from tmesh.node import collapser
 from tmesh.node.home import SETTINGS, Home
 from tmesh.node.own_frame import OwnFrame
@@ -66,7 +67,7 @@ async def test_a_byzantine_node_attacks_streams_too(tmp_path, kind):
 async def test_only_a_stream_of_trails_pauses_while_the_node_compiles(
     tmp_path, monkeypatch, stating
 ):
-    monkeypatch.setattr(collapser, "_fuse", lambda *_: EAST)
+    monkeypatch.setattr(collapser, "_fuse", lambda *_: Fused(EAST, 0, {}))
     async with running(make_swarm(tmp_path, 2)) as nodes:
         loop, compiled = asyncio.get_running_loop(), asyncio.Future()
         kernels = [node._host._collapser.kernels["trail"] for node in nodes]

@@ -10,7 +10,6 @@ from tests.sw.simulation.swarm.faulty_cores import open_switched_core, switch_fa
 from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.entropy import SpectrumWriter
@@ -51,14 +50,14 @@ def expected() -> SectionResult:
 
 
 @pytest.fixture(scope="module")
-def core() -> Iterator[VerilatorConnection]:
+def core() -> Iterator[tmesh.TensorEngine]:
     with open_switched_core(GOSSIP.config, [*FAULTS.values(), *LOOP_FAULTS.values()]) as device:
         yield device
 
 
 @pytest.mark.slow
 def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
-    core: VerilatorConnection, expected: SectionResult
+    core: tmesh.TensorEngine, expected: SectionResult
 ) -> None:
     """One test has all faults, so that parallel workers build the simulator only once."""
     right = expected.certificates[0].verdict
@@ -92,7 +91,7 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
     expected: SectionResult,
 ) -> None:
     with SimulatedBoard(GOSSIP.config) as board:
-        with tmesh.open_device(board.device, timeout=PATIENCE) as device:
+        with tmesh.open_core(board.device, timeout=PATIENCE) as device:
             assert device.config == CONFIGS["ulx3s-25f-tensor"]
             result = tmesh.run(GOSSIP, device)
         assert main(["check", "board", board.device]) == 0
@@ -100,15 +99,15 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
     assert_host_computes_nothing(result)
 
 
-@pytest.mark.parametrize("config", ["ulx3s-tensor", "narrow", "ecpix5", "ecpix5-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-trail", "ecpix5-tensor"])
 def test_any_design_gives_the_same_certificate(config: str, expected: SectionResult) -> None:
-    result = tmesh.run(GOSSIP, tmesh.open_device("model", config))
+    result = tmesh.run(GOSSIP, tmesh.open_core("model", config))
     assert result.certificates[0].encoded == expected.certificates[0].encoded
 
 
-@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5-map"])
 def test_the_gossip_runs_beside_any_board(config: str, expected: SectionResult) -> None:
     with ModelledBoard(CONFIGS[config]) as board:
         result = tmesh.run(GOSSIP.varied(device=board.device))
     assert result.certificates[0].encoded == expected.certificates[0].encoded
-    assert result.host_operations != result.operations
+    assert (result.host_operations == result.operations) == (config == "ecpix5-map")

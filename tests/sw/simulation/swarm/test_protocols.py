@@ -11,7 +11,7 @@ import tmesh
 from tmesh.cli import main
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh.simulation.swarm.scenario import SHIPPED
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
 
 SMALL = Scenario(agents=4, majority=1.0, device="model", topology={"kind": "complete"})
 
@@ -21,7 +21,7 @@ import sys
 from tmesh.cli import main
 for command in ("--help", "run point.toml --json run.json", "campaign study.toml --workers 1"):
     assert main(command.split()) == 0
-print("loaded:", *sorted(m for m in sys.modules if m.startswith(("tmesh_legacy.", "tmesh_lab"))))
+print("loaded:", *sorted(m for m in sys.modules if m.startswith("tmesh_lab")))
 """
 
 
@@ -36,7 +36,7 @@ def files(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_run_and_a_campaign_load_neither_the_lab_nor_legacy():
+def test_a_run_and_a_campaign_do_not_load_the_lab():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert done.stdout.splitlines()[-1] == "loaded:"
@@ -65,9 +65,10 @@ def test_a_shipped_scenario_states_no_version(name):
     assert not Scenario.shipped(name).rules.keys() & {"arithmetic", "ledger"}
 
 
-def test_a_floating_point_device_is_refused():
-    with pytest.raises(NotSupported, match="reference: agents sign the bits of exact devices"):
-        tmesh.run(SMALL.varied(device="reference"))
+@pytest.mark.parametrize(("key", "name"), [("device", "reference"), ("config", "ecpix5")])
+def test_a_retired_device_or_configuration_is_refused_by_name(key, name):
+    with pytest.raises(tmesh.InvalidInput, match=f"{key} .*'{name}'"):
+        SMALL.varied(**{key: name})
 
 
 @pytest.mark.parametrize(

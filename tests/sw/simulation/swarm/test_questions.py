@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tmesh.simulation.adversaries.colluders import COLLUDERS
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
 
 #: Twice the noise of one measurement. Lies are 60 away.
 MAX_ERROR = 4
@@ -135,7 +135,6 @@ def test_a_bad_key_is_named(question: dict[str, Any], keys: dict[str, Any], reas
         run_swarm({"kind": "frames"} | question, **keys)
 
 
-def test_a_core_without_matrices_decides_points_but_refuses_frames() -> None:
-    assert run_swarm({"kind": "point"}, config="icebreaker").decided == 1
-    with pytest.raises(NotSupported, match="the kind frames needs"):
-        run_swarm({"kind": "frames"}, config="icebreaker")
+@pytest.mark.parametrize("kind", ["point", "frames"])
+def test_a_design_for_robots_decides_the_other_kinds_too(kind: str) -> None:
+    assert run_swarm({"kind": kind}, config="ulx3s-25f-trail").decided == 1

@@ -7,7 +7,7 @@ from PIL import Image
 import tmesh
 from tests.sw.consensus.teams.sections import measure_error
 from tmesh.cli import main
-from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices.software import open_model
 from tmesh.simulation.studies.cells import encode_cell
 from tmesh.simulation.studies.measures import play_messages
 from tmesh.simulation.studies.variation import vary_scenario
@@ -110,7 +110,7 @@ def test_teams_that_certify_without_their_far_members_stay_in_two_true_parts():
 
 @pytest.mark.slow
 def test_without_rivals_and_with_the_identity_for_u_the_shipped_scenario_fails():
-    class IdleCore(ModelDevice):
+    class IdleCore(open_model):
         def run_sweeps(self, states, links, couplings):
             identities = np.broadcast_to([1 << 16, 0], couplings.shape)
             return super().run_sweeps(states, links, identities)

@@ -1,0 +1,86 @@
+"""`model` repeats a fusion that a core refuses, with the same bits, and the result says so."""
+
+import dataclasses
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tests.sw.consensus.teams.sections import SignedSwarm
+from tests.sw.cores import open_modelled
+from tests.sw.fusion.vectors import EVIDENCE
+from tmesh.core.config import CONFIGS
+from tmesh.fusion import fallback
+from tmesh.fusion.batches import fuse_each
+
+TRUTH = Rotation.random(5, rng=0)
+PAIRS = np.transpose(np.triu_indices(5, 1))
+ROTATIONS = TRUTH[PAIRS[:, 0]] * TRUTH[PAIRS[:, 1]].inv()
+
+#: It holds the frames of two agents.
+TINY = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=8)
+COARSE = dataclasses.replace(CONFIGS["ecpix5-map"], f=14)
+
+
+@pytest.fixture(autouse=True)
+def _forget_warnings():
+    fallback._log_once.cache_clear()
+
+
+@pytest.mark.parametrize(
+    ("kind", "config", "cause"),
+    [
+        ("frames", TINY, "capacity"),
+        ("frames", "ecpix5-map", "unsupported"),
+        ("transaction", "ecpix5-trail", "unsupported"),
+        ("attitude", "ecpix5-trail", "unsupported"),
+        ("attitude", COARSE, "unsupported"),
+        ("map", "ulx3s-25f-tensor", "unsupported"),
+        ("attitude", "ecpix5-map", ""),
+        ("transaction", "ulx3s-25f-tensor", ""),
+        ("point", "ulx3s-25f-trail", ""),
+    ],
+)
+def test_a_refused_fusion_keeps_its_bits_and_is_credited_to_the_host(kind, config, cause, caplog):
+    core, expected = open_modelled(config), tmesh.fuse(EVIDENCE[kind])
+    for _ in range(2):
+        fused = tmesh.fuse(EVIDENCE[kind], device=core)
+        assert (fused.verdict, fused.operations) == (expected.verdict, expected.operations)
+        assert fused.fallback == cause
+        assert fused.host_operations == {k: n * bool(cause) for k, n in fused.operations.items()}
+    assert len(caplog.messages) == caplog.text.count("`model` fuses in its place") == bool(cause)
+
+
+@pytest.mark.parametrize("config", [TINY, "ecpix5-map"], ids=["too small", "no tensor unit"])
+def test_frames_from_arrays_and_from_teams_fall_back_too(config):
+    core = open_modelled(config)
+    found = tmesh.find_frames(PAIRS, ROTATIONS, device=core)
+    assert found.frames.approx_equal(TRUTH * TRUTH[0].inv(), 0.1, degrees=True).all()
+    assert found.host_operations == found.operations
+    swarm = SignedSwarm([range(12), range(4, 16), range(8, 20)])
+    glued = tmesh.glue(swarm.certify_all(), swarm.genesis, device=core)
+    assert glued.digest == tmesh.glue(swarm.certify_all(), swarm.genesis).digest
+    assert glued.granted.all()
+
+
+def test_a_batch_of_questions_falls_back_as_each_would():
+    core, attitudes = open_modelled("ecpix5-trail"), EVIDENCE["attitude"]
+    batch = list(fuse_each([attitudes] * 2, None, core))
+    assert batch == [tmesh.fuse(attitudes, device=core)] * 2
+    assert [fused.fallback for fused in batch] == ["unsupported"] * 2
+
+
+@pytest.mark.parametrize("config", CONFIGS)
+def test_model_fuses_any_kind_in_any_design_without_a_fallback(config, caplog):
+    fused = tmesh.fuse(EVIDENCE["transaction"], config=config)
+    assert (fused, fused.fallback) == (tmesh.fuse(EVIDENCE["transaction"]), "")
+    assert not caplog.records
+
+
+def test_a_cores_tolerance_checks_no_call_of_a_fusion():
+    with tmesh.open_core(tolerance=1e-12) as core:
+        fused = tmesh.fuse(EVIDENCE["transaction"], device=core)
+        with pytest.raises(tmesh.ToleranceExceeded):
+            core.entropy(np.diag([0.3, 0.7]))
+    assert fused == tmesh.fuse(EVIDENCE["transaction"])
