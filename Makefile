@@ -107,7 +107,7 @@ LONG_TESTS := cli core/devices core/link node simulation
 ROBOTS := extras/robots/tests
 quick: setup ## the fast tests of the software
 	$(PYTEST) -m "not slow" tests/sw tests/test_imports.py $(LONG_TESTS:%=--ignore tests/sw/%) \
-	  $(ROBOTS)/poses $(ROBOTS)/relax --ignore $(ROBOTS)/poses/ros
+	  $(ROBOTS)/geometry $(ROBOTS)/poses $(ROBOTS)/relax --ignore $(ROBOTS)/poses/ros
 
 lint: setup ## style and types
 	$(BIN)/ruff check .

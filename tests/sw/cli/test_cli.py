@@ -7,7 +7,6 @@ import pytest
 from typer.testing import CliRunner
 
 from tmesh.cli import app, main
-from tmesh.core.devices import DEVICES
 from tmesh.simulation.swarm import Scenario
 
 MISTAKES = {
@@ -96,7 +95,7 @@ def test_a_missing_compiler_is_one_line_with_its_remedy(
     assert shown == "tmesh: g++ not found; install it (Debian: apt-get install g++)\n"
 
 
-@pytest.mark.parametrize("device", [*DEVICES, "serial:/dev/ttyUSB0"])
+@pytest.mark.parametrize("device", ["model", "verilator", "netlist", "serial:/dev/ttyUSB0"])
 def test_a_scenario_has_any_device(device: str) -> None:
     """All that `open_core` has."""
     assert Scenario(device=device).device == device
