@@ -41,7 +41,7 @@ def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(r
     assert result["answers"][0]["certificate"]
     assert result["cycles"] > 0
     assert not any(result["host_operations"].values())
-    assert "composed by      verilator" in text
+    assert "weighed by       verilator" in text
     stages = "Sheaf check, Gossip, Collapse, Certificate"
     assert list_titles(text) == stages
     assert "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)" in text
@@ -56,6 +56,8 @@ def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(r
     # A sweep takes a step for each of three qubits on each link that has a weight.
     stages = result["answers"][0]["stages"]
     steps = 3 * np.diff(stages["sweeps"]) @ np.count_nonzero(stages["weights"][1:], axis=1)
+    # So does a weighing: once on each of the ten triangles, and four times on each of ten links.
+    steps += 3 * (10 + 4 * 10)
     assert counts["partial trace"] == f"{steps:,}"
 
 
@@ -106,8 +108,11 @@ def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
         for i, j, k in itertools.combinations(range(5), 3)
     ]
     triangles = f"{sum(gap < 8 for gap in gaps)} of 10 triangles close"
+    # The printed misses are those of the last qubits. The certified frames are refined further.
+    last = stages.read_bloch_vectors(common=False)[-1]
+    gossiped = [Rotation.align_vectors(axes, np.eye(3))[0] for axes in last]
     misses = {
-        (i, j): np.degrees((link * frames[j] * frames[i].inv()).magnitude())
+        (i, j): np.degrees((link * gossiped[j] * gossiped[i].inv()).magnitude())
         for (i, j), link in links.items()
     }
     expected = pytest.approx([*false, misses.pop(false), max(misses.values())], abs=0.1)

@@ -65,9 +65,10 @@ def test_signatures_split_only_into_one_for_each_signer():
 
 
 def test_a_stored_certificate_of_rounds_proves_only_its_own_vote():
-    signers = [SIGNERS[agent] for agent in (0, 2, 3)]
+    keys, members = KeySet.simulated(5, 0)  # a forgery names the fifth agent
+    signers = [members[agent] for agent in (0, 2, 3)]
     read = stored_rounds.certify(signers, "Bru\u0308cke".encode(), ["east", "west"], 1, number=2)
-    read.verify(KEYS)
+    read.verify(keys)
     assert (read.slot, read.value, read.signers) == (Slot("Br\u00fccke", 2), "west", 0b1101)
     tag, decision, *vote, signed_by, signatures = cbor2.loads(read.encoded)
     forgeries = [(decision, [*vote[:2], 0]), (decision, [1, *vote[1:]]), (decision, [2, 2, 1])]
@@ -76,6 +77,6 @@ def test_a_stored_certificate_of_rounds_proves_only_its_own_vote():
     for subject, cast in forgeries:
         forged = Certificate.decode(cbor2.dumps([tag, subject, *cast, signed_by, signatures]))
         with pytest.raises(InvalidCertificate, match="did not sign"):
-            forged.verify(KEYS)
+            forged.verify(keys)
     with pytest.raises(InvalidCertificate, match="outcome"):
         Certificate.decode(cbor2.dumps([tag, decision, *vote[:2], 2, signed_by, signatures]))

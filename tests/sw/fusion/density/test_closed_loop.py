@@ -97,7 +97,7 @@ def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
     lies[[7, 27, 47]] = 50, 90, 130  # equal ones would raise doubt
     rotations, truth = measure_links(BAND, lies)
     with tmesh.open_core("verilator", ENGINE) as engine:
-        client = engine._client
+        client = engine.connection.client
         with (
             mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange,
             mock.patch.object(HypothesisScorer, "select_hypothesis") as search,

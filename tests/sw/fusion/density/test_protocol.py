@@ -1,4 +1,4 @@
-"""Arithmetic 4 finds the true frames from random states, and withholds those that are in doubt."""
+"""The protocol finds the true frames from random states, and withholds those that are in doubt."""
 
 import dataclasses
 import functools
@@ -11,8 +11,9 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
+from tests.sw.cores import IdleCore
 from tests.sw.fusion.builders import state_yaws, turn_about_z
-from tmesh.core.devices.software import open_golden, open_model
+from tmesh.core.devices.software import open_golden
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh.support.compiled import stop_interpreting
@@ -50,11 +51,6 @@ def test_the_gossip_alone_is_about_as_accurate_as_least_squares_that_knows_the_l
 
 
 def test_without_rivals_and_with_the_identity_for_u_no_frames_are_found():
-    class IdleCore(open_model):
-        def run_sweeps(self, states, links, couplings):
-            identities = np.broadcast_to([1 << 16, 0], couplings.shape)
-            return super().run_sweeps(states, links, identities)
-
     trial = draw_trial("64 honest")
     with switch_off("rivals"):
         fused = tmesh.fuse(trial.evidence, device=IdleCore("ecpix5-tensor"))

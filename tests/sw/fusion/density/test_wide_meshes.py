@@ -9,8 +9,8 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tests.public_data import find_data
+from tests.sw.cores import IdleCore
 from tests.sw.fusion.builders import state_links
-from tmesh.core.devices.software import open_model
 from tmesh.fusion import Value
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh_lab.experiments.frame_rules import switch_off
@@ -116,10 +116,6 @@ def test_a_group_gets_no_frames_if_as_many_links_would_turn_it(yaws, framed):
 
 
 def test_without_rivals_the_frames_need_the_cores_unitary():
-    class IdleCore(open_model):
-        def run_sweeps(self, states, links, couplings):
-            return super().run_sweeps(states, links, np.broadcast_to([1 << 16, 0], couplings.shape))
-
     mesh = draw("square", 1000, "random", 0.1)
     with (
         switch_off("rejoining blocks"),

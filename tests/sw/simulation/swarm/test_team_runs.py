@@ -1,13 +1,12 @@
 """Simulated teams certify true frames through splits, liars and captures."""
 
-import numpy as np
 import pytest
 from PIL import Image
 
 import tmesh
 from tests.sw.consensus.teams.sections import measure_error
+from tests.sw.cores import IdleCore
 from tmesh.cli import main
-from tmesh.core.devices.software import open_model
 from tmesh.simulation.studies.cells import encode_cell
 from tmesh.simulation.studies.measures import play_messages
 from tmesh.simulation.studies.variation import vary_scenario
@@ -110,11 +109,6 @@ def test_teams_that_certify_without_their_far_members_stay_in_two_true_parts():
 
 @pytest.mark.slow
 def test_without_rivals_and_with_the_identity_for_u_the_shipped_scenario_fails():
-    class IdleCore(open_model):
-        def run_sweeps(self, states, links, couplings):
-            identities = np.broadcast_to([1 << 16, 0], couplings.shape)
-            return super().run_sweeps(states, links, identities)
-
     with switch_off("rivals"):
         check_frames(tmesh.run(RING))
         idle = tmesh.run(SHIPPED, IdleCore(SHIPPED.config))
