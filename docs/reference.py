@@ -13,7 +13,6 @@ from pydantic.fields import FieldInfo
 from typer.main import get_command
 
 from tmesh.cli import app
-from tmesh.cli.lab import GROUPS
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
@@ -49,8 +48,8 @@ WITHOUT_EFFECT = {(SectionRules, name) for name in ("f", "arithmetic", "hashed_p
 def commands() -> Iterator[str]:
     """A section for each command, with its options."""
     yield "# Commands\n"
-    yield "`tmesh COMMAND --help` prints the text of this page, and also the options of `measure`"
-    yield "and `check`. `tmesh --version` prints the installed version. Defaults stand in"
+    yield "`tmesh COMMAND --help` prints the text of this page, and also the options of `measure`."
+    yield "`tmesh --version` prints the installed version. Defaults stand in"
     yield "parentheses, and [another page](errors.md) lists the exit statuses."
     found = list[tuple[str, Any]]()
     root: Any = get_command(app)
@@ -61,7 +60,7 @@ def commands() -> Iterator[str]:
     first_uses = dict[str, str]()
     for name, command in found:
         yield f"\n## tmesh {name}\n\n{command.help}"
-        if name.split()[0] not in GROUPS:
+        if name.split()[0] != "measure":
             yield ""
             yield from _list_options(name, command, first_uses)
 

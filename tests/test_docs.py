@@ -243,11 +243,6 @@ def test_a_boards_time_for_a_step_follows_from_its_routed_clock(design: str) -> 
     assert re.search(rf"^\| `{design}` .* {step_ns:.3g} \|$", TEXTS["docs/boards.md"], re.M)
 
 
-def test_the_readme_and_the_manual_use_only_the_front_door() -> None:
-    manual = [page for page in TEXTS if Path(page).parent.as_posix() == "docs"]
-    assert not [page for page in ["README.md", *manual] if "open_core(" in TEXTS[page]]
-
-
 def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
     shapes = {
         "states": formats.quads(2),

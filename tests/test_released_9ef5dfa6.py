@@ -30,7 +30,7 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
 from tmesh.core.devices import attach_core
-from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.client import PacketClient
 from tmesh.core.devices.connection import Connection
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa import packets
@@ -115,7 +115,7 @@ class ReleasedBoard(Connection):
     def __init__(self, config, released):
         super().__init__(config)
         self._engine, self._released = EngineModel(self.config), released
-        self.client = EngineClient(self.config, self._exchange)
+        self.client = PacketClient(self.config, self._exchange)
         self.client.identify(int(released["build"], 16))
 
     def close(self):

@@ -31,9 +31,10 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import KeySet
 from tmesh.consensus.wire.reconciliation import Reconciler
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.client import PacketClient
 from tmesh.core.isa import packets
 from tmesh.core.isa.frames import Kind as FrameKind
+from tmesh.core.isa.identity import PARTS, describe_units, identity
 from tmesh.core.link import Decoder, Frame, encode
 from tmesh.core.link.framing import Header, append_crc
 from tmesh.core.link.udp import decode_datagram, encode_datagrams
@@ -120,8 +121,10 @@ def fed(data: bytes) -> object:
     return [*decoder.feed(data[:half]), *decoder.feed(data[half:]), *decoder.feed(b"\0")]
 
 
-REPLIES = np.zeros(2, dtype=packets.REPLY)
-REPLIES["tag"] = [0, 1]
+REPLIES = np.zeros(PARTS, dtype=packets.REPLY)
+REPLIES["tag"] = range(PARTS)
+REPLIES["value"] = describe_units(CONFIGS["ecpix5-tensor"])
+REPLIES["body"] = identity(CONFIGS["ecpix5-tensor"], digest=0)
 
 
 def replied(data: bytes) -> object:
@@ -131,7 +134,7 @@ def replied(data: bytes) -> object:
         padded = np.frombuffer(data.ljust(8 * answers, b"\0")[: 8 * answers], dtype="<u4")
         return padded.reshape(answers, 2)
 
-    return EngineClient(CONFIGS["ecpix5-tensor"], exchange).recognise()
+    return PacketClient(CONFIGS["ecpix5-tensor"], exchange).recognise()
 
 
 def read_rounds_record(record: bytes) -> object:

@@ -51,13 +51,6 @@ NONE = f"mutate -ctrl {SELECTED} {BITS} 0"
 #: Seeds of the transactions that a block is tested with.
 SEEDS = 1, 2
 
-#: Blocks of which a part alone is measured, by the names in it. The interlock is a part of the
-#: engine. Others leave out parts with separate vectors, whose faults are drawn there, and the
-#: counters, whose high bits only tests/hw/engine/test_counters.py reaches.
-OTHERS = (
-    r"(?!.*\.\\?(multiply|product|normalise|quotient|root|entropy|traces|mac|gossip|solver|cordic"
-    r"|matrices\.\\?core|resident\.\\?lane|counters)\w*\.)"
-)
 #: Counters that a bench sets. They must be registers, so nothing changes their outputs.
 PRESET = "(commands|replies|waited|blocked)"
 #: RELAX's unit without the pipelines that have their own vectors. Most of the rest only carries
@@ -71,6 +64,8 @@ TENSOR_PATHS = (
     r"kronecker|mac|partial_trace|normalise|jacobi"
     r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh|tiler"
 )
+#: Blocks of which a part alone is measured, by the names in it. Parts with vectors of their own are
+#: left out, since their faults are drawn there.
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
@@ -81,15 +76,14 @@ PARTS = {
     },
     "tensor_engine": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({TENSOR_PATHS})\.)"),
     "tensor_tiles": ("tensor_engine", r".*-cell \S*\bunit\.\\?tiler\."),
-    "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
     "geometry_port": (
         "folded_geometry",
         r"(?=.*\bgeometry\.)(?!.*\b(align|compose|sweeps|records|owed|queue|results)\.)",
     ),
-    "axi_top": ("microcoded_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
-    **{name: (name, OTHERS) for name in ("gossip", "jacobi_4", "real_jacobi", "core", "engine")},
+    "axi_top": ("tensor_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
+    "real_jacobi": ("real_jacobi", r"(?!.*\.\\?(entropy|cordic)\w*\.)"),
 }
 
 #: Faults of a block, of which those in a part are used. Yosys never ends if a block has fewer.
@@ -105,7 +99,7 @@ BLOCKS = (
         for name, own in WITH_VECTORS.items()
         if own.formats and not name.endswith(("geometry", "tensor_step"))
     ),
-    *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
+    *("geometry_port", "relax_clusters", "relax_control", *LINKS, "axi_top"),
     "parallel_jacobi",
     "tensor_tiles",
 )
@@ -309,7 +303,7 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
     """Build the bench of an engine with AXI ports. Returns whether one of its tests fails."""
     folder = Path("build", "mutants", "axi_top").resolve()
     variables = runner.stimuli(name, dut, folder, transactions=8, seed=1)
-    variables["TMESH_SHAPE"] = f"{name} 14 1"
+    variables["TMESH_SHAPE"] = f"{name} 16 1"
     built = runner.built(text, folder, runner.ip_signals(dut.config), runner.quick())
 
     def fails(_: str) -> bool:

@@ -143,12 +143,13 @@ def test_unplugged_in_the_middle(tmp_path: Path) -> None:
         unplug.join()
     with pytest.raises(tmesh.LinkError, match="not connected"):
         device.purity(states)
+    device.close()
     with pytest.raises(tmesh.LinkError, match="port"):
-        device.connection.reconnect()
+        tmesh.open_core(f"serial:{port}")
     port.unlink()
     with SimulatedBoard() as second:
         port.symlink_to(second.path)
-        device.connection.reconnect()
+        device = tmesh.open_core(f"serial:{port}")
         operands = partial_swap(0.3), states, pairs[:50]
         expected = tmesh.open_core().evolve_pairs(*operands)
         np.testing.assert_array_equal(device.evolve_pairs(*operands), expected)

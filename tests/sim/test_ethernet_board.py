@@ -46,12 +46,9 @@ def test_the_board_gives_the_bits_of_the_model(faulty, monkeypatch):
         monkeypatch.setattr(UdpTransport, "offload", lambda transport, burst: False)
     with tmesh.open_core("model", SMALL) as model:
         expected = gossip(model)
-    with (
-        SimulatedEthernetBoard(SMALL) as board,
-        tmesh.open_core(board.device, SMALL, timeout=PATIENCE) as device,
-    ):
-        assert isinstance(device.connection, UdpConnection)
-        assert device.info.digest == board.digest
+    with SimulatedEthernetBoard(SMALL) as board:
         for _ in range(2):
-            np.testing.assert_array_equal(gossip(device), expected)
-            device.connection.reconnect()
+            with tmesh.open_core(board.device, SMALL, timeout=PATIENCE) as device:
+                assert isinstance(device.connection, UdpConnection)
+                assert device.info.digest == board.digest
+                np.testing.assert_array_equal(gossip(device), expected)

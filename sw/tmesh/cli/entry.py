@@ -8,7 +8,6 @@ output cannot be written, the command drops the text, finishes its work and writ
 import contextlib
 import errno
 import io
-import logging
 import os
 import sys
 import tempfile
@@ -47,15 +46,11 @@ def guarded(work: Callable[[], int | None]) -> int:
     output = _Output(sys.stdout)
     replaced, sys.stdout = sys.stdout, output  # a writer is enough
     _replace_unencodable(sys.stderr)
-    # A command words its own notices of fallbacks. With a handler, Python prints no second one.
-    notices, silence = logging.getLogger("tmesh.fallback"), logging.NullHandler()
-    notices.addHandler(silence)
     try:
         with announce_compilation(_explain_wait):
             status = _run_for_status(work)
         output.flush()
     finally:
-        notices.removeHandler(silence)
         sys.stdout = replaced
     if output.error is None or status:
         return status

@@ -38,13 +38,12 @@ def findings() -> list[ToolFinding]:
         except PackageNotFoundError:
             installed = None
         results.append(ToolFinding(package, installed, "make setup", required=package != "cocotb"))
-    for name in ("nextpnr-ecp5", "nextpnr-ice40"):
-        remedy = "make fpga (for bitstreams and clock rates)"
-        installed = shutil.which(tool(name)[0])
-        results.append(ToolFinding(name, installed, remedy, required=False))
-    for program, package in (("iceprog", "fpga-icestorm"), ("openFPGALoader", "openfpgaloader")):
-        remedy = f"Debian: apt-get install {package} (to flash)"
-        results.append(ToolFinding(program, shutil.which(program), remedy, required=False))
+    remedy = "make fpga (for bitstreams and clock rates)"
+    installed = shutil.which(tool("nextpnr-ecp5")[0])
+    results.append(ToolFinding("nextpnr-ecp5", installed, remedy, required=False))
+    remedy = "Debian: apt-get install openfpgaloader (to flash)"
+    installed = shutil.which("openFPGALoader")
+    results.append(ToolFinding("openFPGALoader", installed, remedy, required=False))
     remedy = "github.com/The-OpenROAD-Project/OpenROAD (for tmesh layout)"
     results.append(ToolFinding("openroad", shutil.which("openroad"), remedy, required=False))
     remedy = "klayout.de (for tmesh layout --rule-check)"

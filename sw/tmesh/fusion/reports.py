@@ -130,14 +130,6 @@ def count_kinds(reports: Collection[bytes]) -> dict[str, int]:
     return {read_kind(Reader(code)).name: count for code, count in codes.items()}
 
 
-def find_leading_kind(reports: Collection[bytes]) -> str | None:
-    """Name the kind with more well-formed `reports` than any other, without decoding them."""
-    counts = Counter(report[0] for report in reports if report).most_common(2)
-    if not counts or (len(counts) == 2 and counts[0][1] == counts[1][1]):
-        return None
-    return read_kind(Reader(bytes([counts[0][0]]))).name
-
-
 def count_supporters(reports: Collection[bytes]) -> int:
     """Count the `reports` that favour the most popular option of a choice.
 

@@ -14,7 +14,7 @@ from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.keys import KEY_BYTES
 from tmesh.core.config import RETIRED, core_config
-from tmesh.core.devices import device_name
+from tmesh.core.devices import RETIRED_DEVICES, device_name
 from tmesh.node.directory import Directory
 from tmesh.node.faults import parse_channel
 from tmesh.node.layout import CARD as CARD
@@ -45,12 +45,9 @@ device = "model"
 # "192.168.1.13:7400" = "192.168.1.23:7400"
 """
 
-#: The devices that releases up to 0.13.0 also had.
-_RETIRED_DEVICES = "reference", "netlist:ice40"
-
 
 def _check_device(name: str) -> str:
-    return name if name in _RETIRED_DEVICES else device_name(name)
+    return name if name in RETIRED_DEVICES else device_name(name)
 
 
 def _check_config(name: str) -> str:
@@ -108,7 +105,7 @@ class NodeSettings(Settings):
 
     def find_retired(self) -> str | None:
         """Say why the node runs on `model`, if it names a retired device or configuration."""
-        for key, retired in ("device", _RETIRED_DEVICES), ("config", RETIRED):
+        for key, retired in ("device", RETIRED_DEVICES), ("config", RETIRED):
             if (name := getattr(self, key)) in retired:
                 return f"{SETTINGS}: the {key} {name!r} is retired, so `model` fuses"
         return None

@@ -154,11 +154,6 @@ def reals(name: str, value: object, reason: str = "") -> npt.NDArray[np.float64]
     return _cast_finite(name, _to_array(name, value, "real numbers"), np.dtype(np.float64), reason)
 
 
-def reals_or_nan(name: str, value: object) -> npt.NDArray[np.float64]:
-    """Return `value` as a float64 array of any shape, allowing NaN and infinity."""
-    return np.array(_to_array(name, value, "real numbers"), dtype=np.float64)
-
-
 def complexes(name: str, value: object) -> npt.NDArray[np.complex128]:
     """Return `value` as a finite complex128 array of any shape."""
     return _cast_finite(name, _to_array(name, value, "complex numbers"), np.dtype(np.complex128))

@@ -310,6 +310,8 @@ def test_a_build_is_kept_by_plan_and_tools(
     for variable in ("YOSYS", "NEXTPNR_ECP5", "ECPPACK"):
         monkeypatch.setenv(variable, str(stub))
 
+    monkeypatch.setattr("tmesh_hw.vendor.ecp5.floorplan.place_macros", lambda netlist, pins: None)
+
     def made(seed: int = 1, **other: Any) -> tuple[Path, int]:
         before = log.read_text("utf-8").count("run") if log.exists() else 0
         board = dataclasses.replace(SMALLEST, seed=seed, **other)

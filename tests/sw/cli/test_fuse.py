@@ -166,5 +166,5 @@ def test_a_mistake_gets_a_line_and_leaves_the_input_alone(capsys: Capture, optio
 
 
 def test_the_configuration_reaches_the_device() -> None:
-    assert fuse_text("dx,dy,dz\n1,0,0\n", "--config ecpix5") == 0
-    assert fuse_text("dx,dy,dz\n1,0,0\n", "--config icebreaker") == 2  # it has no matrices
+    assert fuse_text("dx,dy,dz\n1,0,0\n", "--config ecpix5-tensor") == 0
+    assert fuse_text("dx,dy,dz\n1,0,0\n", "--config icebreaker") == 2  # it is retired

@@ -98,5 +98,5 @@ def test_a_retired_arithmetic_is_refused(name: str, arithmetic: int) -> None:
 
 @pytest.mark.parametrize("name", ["ecpix5", "icebreaker", "narrow"])
 def test_a_retired_configuration_is_refused_by_name(name: str) -> None:
-    with pytest.raises(ValueError, match=f"^config '{name}' is retired; choose one of .*tensor"):
+    with pytest.raises(ValueError, match=f"^config '{name}' is retired; use .*tensor"):
         core_config(name)

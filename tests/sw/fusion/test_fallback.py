@@ -1,6 +1,10 @@
 """`model` repeats a fusion that a core refuses, with the same bits, and the result says so."""
 
 import dataclasses
+import json
+import subprocess
+import sys
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -10,16 +14,19 @@ import tmesh
 from tests.sw.consensus.teams.sections import SignedSwarm
 from tests.sw.cores import open_modelled
 from tests.sw.fusion.vectors import EVIDENCE
+from tests.sw.modelled_board import ModelledBoard
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import fallback
 from tmesh.fusion.batches import fuse_each
+
+EXAMPLES = Path(__file__).parents[3] / "examples"
 
 TRUTH = Rotation.random(5, rng=0)
 PAIRS = np.transpose(np.triu_indices(5, 1))
 ROTATIONS = TRUTH[PAIRS[:, 0]] * TRUTH[PAIRS[:, 1]].inv()
 
 #: It holds the frames of two agents.
-TINY = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=8)
+TINY = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=8, link=64)
 COARSE = dataclasses.replace(CONFIGS["ecpix5-map"], f=14)
 
 
@@ -84,3 +91,28 @@ def test_a_cores_tolerance_checks_no_call_of_a_fusion():
         with pytest.raises(tmesh.ToleranceExceeded):
             core.entropy(np.diag([0.3, 0.7]))
     assert fused == tmesh.fuse(EVIDENCE["transaction"])
+
+
+def run_beside(config, *arguments):
+    """Run a command on a board of this configuration, and return its standard error."""
+    with ModelledBoard(config) as board:
+        command = [sys.executable, "-m", "tmesh", *arguments, "--device", board.device]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[], ["--resilience", "0"]])
+def test_the_command_fuse_tells_a_fallback_once_with_its_cause(options, tmp_path):
+    file, result = EXAMPLES / "protocol/headings.csv", tmp_path / "result.json"
+    notes = run_beside(TINY, "fuse", file, "--json", result, *options)
+    (note,) = (line for line in notes.splitlines() if "model" in line)
+    total = sum(json.loads(result.read_bytes())["operations"].values())
+    assert f"{total:,} of {total:,} operations" in note
+    assert "too small" in note
+
+
+@pytest.mark.slow
+def test_a_stream_tells_that_model_fuses_it(tmp_path):
+    scenario = tmp_path / "stream.toml"
+    scenario.write_text('agents = 4\nhertz = 2\nseconds = 2\nquestion.kind = "attitude"', "utf-8")
+    assert "lacks a unit, so `model` fuses" in run_beside("ecpix5-trail", "run", scenario)

@@ -132,7 +132,7 @@ def test_the_secret_key_is_the_owners_alone(tmp_path: Path) -> None:
     ("name", "text", "reason"),
     [
         ("node.toml", "listen = 7400", "listen: Input should be a valid string, not 7400"),
-        ("node.toml", 'listen = "0.0.0.0:7400"\ndevice = "gpu"', "device must be one of"),
+        ("node.toml", 'listen = "0.0.0.0:7400"\ndevice = "gpu"', "device must be model, verilator"),
         ("node.toml", 'listen = "0.0.0.0:7400"\nport = 1', "port: "),
         ("node.toml", "listen = ", "Invalid value"),
         ("secret.key", "abc", "not 64 hexadecimal digits"),

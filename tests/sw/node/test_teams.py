@@ -16,7 +16,7 @@ from tests.sw.node.handover.test_handover import (
     commit_without_certificate,
 )
 from tmesh.cli import main
-from tmesh.core.devices.software import open_model
+from tmesh.core.devices import TensorEngine
 from tmesh.node.control import Control
 from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.archive import Archive
@@ -85,7 +85,7 @@ async def test_a_used_number_names_the_teams_whose_frames_are_old(tmp_path):
 async def test_nodes_certify_and_glue_in_the_closed_loop(tmp_path):
     folders = make_teams(tmp_path, THREE)
     run = mock.patch.object(
-        open_model, "run_request", autospec=True, side_effect=open_model.run_request
+        TensorEngine, "run_request", autospec=True, side_effect=TensorEngine.run_request
     )
     async with running(folders) as nodes:
         await asyncio.sleep(3)

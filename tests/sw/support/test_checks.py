@@ -79,7 +79,6 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("a: the trace must be positive", lambda: reference.purify(np.zeros((2, 2)), 2)),
     (r"a holds \(nan", lambda: reference.purify(RHO * np.nan, 2)),
     ("x must have shape", lambda: reference.entropy(np.zeros((2, 3)))),
-    ("length holds nan", lambda: reference.binary_entropy(np.array([np.nan]))),
     ("eta must be real numbers", lambda: reference.partial_swap(1j)),  # type: ignore[arg-type]
     ("rho is too large", lambda: tmesh.bloch(np.diag([1.7e308, -1.7e308]))),
     ("rho is not Hermitian: it differs from its adjoint by 0.2",

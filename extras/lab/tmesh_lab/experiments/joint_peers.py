@@ -1,4 +1,4 @@
-"""`Device.apply_gates` as a skilled user would write it in NumPy, C, Qulacs and Qiskit Aer.
+"""`apply_gates` as a skilled user would write it in NumPy, C, Qulacs and Qiskit Aer.
 
 As in `engine_peers`, only the `run` of each `PlannedPeer` is timed. All gates have two qubits.
 """

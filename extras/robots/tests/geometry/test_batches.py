@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.client import PacketClient
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -28,7 +28,7 @@ def connect(link, change=lambda packet: None):
             change(packet.reshape(-1))
         return np.resize(np.concatenate([*map(engine.execute, packets)]), (answers, link // 32))
 
-    client = EngineClient(config, exchange)
+    client = PacketClient(config, exchange)
     client.identify()
     return GeometryClient(client.send_requests, config, config.agents, config.links)
 

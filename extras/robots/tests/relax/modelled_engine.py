@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import attach_core
-from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.client import PacketClient
 from tmesh.core.devices.connection import Connection
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
@@ -19,7 +19,7 @@ class ModelledEngine(Connection):
 
     def __init__(self, config: CoreConfig) -> None:
         super().__init__(config)
-        self.engine, self.client = EngineModel(config), EngineClient(config, self._exchange)
+        self.engine, self.client = EngineModel(config), PacketClient(config, self._exchange)
         self.sent, self.exchanges, self.is_cut = [], 0, False
         self.client.identify()
         self.core = attach_core(self)

@@ -7,7 +7,7 @@ import pytest
 
 from extras.robots.tests.relax.modelled_engine import ModelledEngine
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.devices.client import EngineClient, RetiredBitstream
+from tmesh.core.devices.client import PacketClient, RetiredBitstream
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.self_test import list_checks
 from tmesh.core.isa import relax_records
@@ -165,7 +165,7 @@ def test_a_record_holds_its_fields_from_the_lowest_bit_up() -> None:
     [BOARD, dataclasses.replace(BOARD, relax_lanes=2, relax_rows=65535), CONFIGS["ecpix5-map"]],
 )
 def test_an_engine_reveals_its_unit_to_a_host_that_does_not_know_it(config) -> None:
-    client = EngineClient(CoreConfig(), ModelledEngine(config)._exchange)
+    client = PacketClient(CoreConfig(), ModelledEngine(config)._exchange)
     assert client.recognise() == config
 
 
@@ -176,7 +176,7 @@ def test_an_impossible_unit_is_refused() -> None:
         return replies
 
     with pytest.raises(EngineError, match=r"impossible size: relax_lanes .* not 9"):
-        EngineClient(BOARD, exchange).identify()
+        PacketClient(BOARD, exchange).identify()
 
 
 @pytest.mark.parametrize(

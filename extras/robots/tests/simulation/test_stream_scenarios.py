@@ -160,7 +160,6 @@ def test_a_run_without_a_certificate_says_why(text, advice, capsys):
         (FILE + QUESTION + 'question.then.kind = "point"', "run", "only one question"),
         (FILE + QUESTION + 'channel = "802.11"', "run", "shared radio"),
         (FILE + QUESTION + "byzantine.censor = 1", "run", "not 'censor'"),
-        (FILE + QUESTION, "run --device reference", "exact devices"),
         (FILE + QUESTION, "run --picture run.svg", "cannot draw a stream"),
         (FILE + QUESTION, "run --report run.html", "cannot draw a stream"),
         (FILE + QUESTION, "protocols", "only `tmesh run`"),

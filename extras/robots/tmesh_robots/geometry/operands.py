@@ -1,4 +1,4 @@
-"""Checks of the integer operands of arithmetic 3. Compiled kernels and gateware rely on them."""
+"""Checks of the geometry unit's integer operands. Compiled kernels and gateware rely on them."""
 
 import numpy as np
 

@@ -1,5 +1,7 @@
 """Tells a user how much of a fusion ran on the host, and not on the chosen device."""
 
+import contextlib
+import logging
 from collections.abc import Collection, Iterator, Sequence
 from typing import TYPE_CHECKING
 
@@ -20,6 +22,17 @@ def describe_searches(searches: int, fusions: int) -> tuple[str, str, str]:
     """Return the summary's row on the search for frames, which no count of operations has."""
     share = f"of {format_count(fusions, 'fusion')} needed a search for frames"
     return "on the host", f"{searches:,}", share
+
+
+@contextlib.contextmanager
+def mute_fallbacks() -> Iterator[None]:
+    """Keep Python from printing the logger's notice, for a command that prints `note_host`."""
+    notices, handler = logging.getLogger("tmesh.fallback"), logging.NullHandler()
+    notices.addHandler(handler)
+    try:
+        yield
+    finally:
+        notices.removeHandler(handler)
 
 
 def note_host(

@@ -344,6 +344,7 @@ class TensorEngine:
             repeats = 0
         return self._joints.evolve_hyperedges(circuit, qubits, rows, repeats)
 
+    @check_tolerance
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
 

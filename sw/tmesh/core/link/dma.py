@@ -62,7 +62,7 @@ class DmaLink(OwnedLink):
 
         Raises `LinkError` if that fails, if it holds no engine, or if another link has the FPGA.
         """
-        with self._hold_link(take_over=True):
+        with self._hold_link():
             self._disconnect()
             try:
                 self._path.open("rb").close()

@@ -87,7 +87,7 @@ class Link(OwnedLink):
 
         Raises `LinkError` if no board answers, or the board has another version or word size.
         """
-        with self._hold_link(take_over=True):
+        with self._hold_link():
             self.close()
             self._decoder = Decoder(self.bits)
             try:

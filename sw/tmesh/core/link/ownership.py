@@ -55,10 +55,10 @@ class OwnedLink:
         return bool(user == os.getpid())
 
     @contextlib.contextmanager
-    def _hold_link(self, *, take_over: bool = False) -> Iterator[None]:
+    def _hold_link(self) -> Iterator[None]:
         """Keep all other processes off the link, in a ``with`` block and from then on.
 
-        Raises `LinkError` if another one has used it meanwhile, unless this one may `take_over`.
+        Raises `LinkError` if another one has used it meanwhile.
         """
         if self._record is None:
             yield
@@ -67,7 +67,7 @@ class OwnedLink:
         os.lockf(self._record.descriptor, os.F_LOCK, 0)
         try:
             uses, user = _LAYOUT.unpack(self._record.memory)
-            if uses != self._uses and not take_over:
+            if uses != self._uses:
                 raise LinkError(
                     f"{self.name}: the link belongs to process {user}; "
                     "use threads, or open the core again"
@@ -75,10 +75,6 @@ class OwnedLink:
             _LAYOUT.pack_into(self._record.memory, 0, uses + 1, os.getpid())
             try:
                 yield
-            except BaseException:
-                if take_over and user != os.getpid():  # a failed attempt evicts nobody
-                    _LAYOUT.pack_into(self._record.memory, 0, uses, user)
-                raise
             finally:
                 self._uses = uses + 1  # a child that is forked in between stays behind
         finally:

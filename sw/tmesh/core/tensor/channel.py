@@ -64,7 +64,7 @@ def cut_orders(command: Command, count: int, options: int = 0) -> tuple[Packet, 
 
 
 class TensorChannel:
-    """Exchanges packets by `EngineClient.send_requests`, in words of `link` bits.
+    """Exchanges packets by `PacketClient.send_requests`, in words of `link` bits.
 
     It leaves out a packet whose operators or links the engine still holds. Such packets must start
     at multiples of `MAX_RECORDS`, so that only those with one address overlap.

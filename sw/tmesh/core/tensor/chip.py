@@ -19,7 +19,7 @@ class ChipDriver(GoldenTensor):
         return rows > FEW_MATRICES
 
     def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
-        raise NotSupported(f"the engine solves the sizes 2 and 4, and only model {get_order(x)}")
+        raise NotSupported(f"a chip solves the sizes 2 and 4; for size {get_order(x)}, use `model`")
 
     def run_gates(self, gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
         raise NotSupported("this configuration has no tensor unit")

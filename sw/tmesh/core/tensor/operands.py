@@ -30,9 +30,6 @@ OPERATOR_DRIFT = 2.0**-10
 #: The exponents κ that a purification ρ^κ/Tr ρ^κ may have.
 KAPPAS = (1, 2, 4, 8)
 
-#: The noun in errors about agents that are not loaded.
-RESIDENT = "resident agents"
-
 _SCALE = "scale it down, and the results up"
 _NORMALISE = "normalise it by dividing by its trace"
 _SHRINK = "divide it by its norm, or take the nearest unitary"
@@ -265,12 +262,12 @@ def _symmetrise(x: MatrixOperand, remedy: str) -> ComplexArray:
     return scratch
 
 
-def pairs(name: str, value: object, loaded: int) -> IntArray:
+def pairs(name: str, value: object, agents: int) -> IntArray:
     """Return `value` as an array (m, 2) of agent numbers, or raise `InvalidInput`.
 
-    Each row must name two different agents, among the `loaded` ones whose states the device holds.
+    Each row must name two different ones of the `agents`.
     """
-    array = checks.numbered(name, checks.rows(name, value, 2), loaded, RESIDENT)
+    array = checks.numbered(name, checks.rows(name, value, 2), agents, "agents")
     return checks.different(name, array)
 
 

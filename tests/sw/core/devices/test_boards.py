@@ -36,15 +36,17 @@ def test_a_board_without_a_named_configuration_needs_its_own():
 
 
 def test_a_takeover_and_a_restart_are_called_that():
-    with ModelledBoard() as board, tmesh.open_core(board.device, timeout=0.5) as first:
-        with tmesh.open_core(board.device) as second:
-            with pytest.raises(TakenOver, match="another host has taken the board over"):
-                first.connection.counters()
-            second.connection.counters()
-        first.connection.reconnect()
+    with (
+        ModelledBoard() as board,
+        tmesh.open_core(board.device, timeout=0.5) as first,
+        tmesh.open_core(board.device) as second,
+    ):
+        with pytest.raises(TakenOver, match="another host has taken the board over"):
+            first.connection.counters()
+        second.connection.counters()
         board.restart()
         with pytest.raises(tmesh.LinkError, match="the board has restarted"):
-            first.connection.counters()
+            second.connection.counters()
 
 
 @pytest.mark.parametrize(

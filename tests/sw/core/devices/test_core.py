@@ -59,7 +59,7 @@ def test_each_call_takes_cycles_on_a_bare_verilator_and_has_the_bits_of_model(na
 @pytest.mark.parametrize("name", ["eigvalsh", "eigh", "entropy"])
 @pytest.mark.parametrize("size", [3, 8])
 def test_a_spectrum_that_no_engine_solves_is_refused_by_the_chip(name, size, chip):
-    with pytest.raises(NotSupported, match=f"sizes 2 and 4, and only model {size}"):
+    with pytest.raises(NotSupported, match=f"sizes 2 and 4; for size {size}, use"):
         getattr(chip, name)(np.eye(size) / size)
 
 

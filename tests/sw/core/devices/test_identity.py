@@ -9,7 +9,7 @@ import pytest
 import tmesh
 from tests.sw.modelled_board import RETIRED_IDENTITIES, ModelledBoard, pose_as_retired
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.client import EngineClient
+from tmesh.core.devices.client import PacketClient
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.support.errors import EngineError
 
@@ -25,7 +25,7 @@ def connect(assumed, built):
         packets = np.split(words, np.flatnonzero(last)[:-1] + 1)
         return np.concatenate([engine.execute(packet) for packet in packets])
 
-    return EngineClient(assumed, exchange)
+    return PacketClient(assumed, exchange)
 
 
 @pytest.mark.parametrize("config", CONFIGS.values(), ids=CONFIGS)

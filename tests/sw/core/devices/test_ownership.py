@@ -5,7 +5,6 @@ import multiprocessing
 import os
 import pickle
 import socket
-from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -57,13 +56,14 @@ def test_a_forked_process_is_refused_once_the_owner_has_carried_on(device):
     check_swap(device)
 
 
-def test_a_worker_may_be_the_only_user_until_its_parent_reconnects(device):
+def test_a_worker_may_be_the_only_user_until_its_parent_opens_the_core_again(device):
     check_swap(device)
     run_forked(lambda: [check_swap(device) for _ in range(3)])
     with pytest.raises(LinkError, match=r"belongs to process .* open the core again"):
         check_swap(device)
-    device.connection.reconnect()
-    check_swap(device)
+    device.close()
+    with open_core(device.info.device, device.config) as again:
+        check_swap(again)
 
 
 def test_a_daemon_keeps_the_board_that_its_parent_closes(device):
@@ -105,16 +105,6 @@ def test_of_several_workers_one_gets_its_own_answers_and_the_others_none(device)
     assert sorted(outcomes.get() for _ in workers) == ["refused", "refused", "right"]
 
 
-def test_a_failed_takeover_leaves_the_board_to_its_owner(device):
-    def fail():
-        device.connection.link._open = Mock(side_effect=OSError("the port is locked"))
-        with pytest.raises(LinkError, match="locked"):
-            device.connection.reconnect()
-
-    run_forked(fail)
-    check_swap(device)
-
-
 def test_a_worker_that_only_closes_the_device_leaves_it_to_its_parent(device):
     run_forked(device.close)
     check_swap(device)
@@ -122,7 +112,7 @@ def test_a_worker_that_only_closes_the_device_leaves_it_to_its_parent(device):
 
 def test_a_forked_process_may_reopen_a_closed_device(device):
     device.close()
-    run_forked(device.connection.reconnect)
+    run_forked(lambda: check_swap(open_core(device.info.device)))
 
 
 @pytest.mark.parametrize("duplicate", [copy.copy, copy.deepcopy, pickle.dumps])

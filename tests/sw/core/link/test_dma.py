@@ -193,13 +193,13 @@ def test_the_device_works_after_a_failed_transfer(soc, name, fault, error, messa
 
 
 @pytest.mark.slow
-def test_reconnecting_mends_a_dma_whose_reset_hangs(soc, name):
+def test_reopening_mends_a_dma_whose_reset_hangs(soc, name):
     with tmesh.open_core(name, timeout=TIMEOUT) as device:
         soc.faults, soc.reset_cycles = [stall_the_receiver], 10**12
         for message in ("hung", "not connected"):
             with pytest.raises(LinkError, match=message):
                 RELAX.run(device)
-        device.connection.reconnect()
+    with tmesh.open_core(name, timeout=TIMEOUT) as device:
         assert RELAX.run(device).is_right
 
 
@@ -253,17 +253,18 @@ def test_an_error_names_the_program_that_pynq_misses(pynq, name, tmp_path, monke
 
 
 @pytest.mark.slow
-def test_a_child_process_that_inherits_the_lock_does_not_block_reconnecting(soc, name):
+def test_a_child_process_that_inherits_the_lock_does_not_block_reopening(soc, name):
     with mock.patch("fcntl.flock", wraps=fcntl.flock) as flock, tmesh.open_core(name) as device:
         inherited = [flock.call_args.args[0]]  # as after a fork
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=inherited):
-            device.connection.reconnect()
-        assert RELAX.run(device).is_right
+            device.close()
+            with tmesh.open_core(name) as again:
+                assert RELAX.run(again).is_right
 
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
-def test_a_forked_worker_has_the_engine_alone_until_its_parent_reconnects(soc, name):
+def test_a_forked_worker_has_the_engine_alone_until_its_parent_reopens_it(soc, name):
     def work():
         assert RELAX.run(device).is_right
 
@@ -273,7 +274,7 @@ def test_a_forked_worker_has_the_engine_alone_until_its_parent_reconnects(soc, n
         with pytest.raises(LinkError, match=r"belongs to process .* open the core again"):
             device.connection.counters()
         assert soc.transfers == transfers
-        device.connection.reconnect()
+    with tmesh.open_core(name) as device:
         assert RELAX.run(device).is_right
 
 

@@ -307,7 +307,7 @@ def test_equal_operators_are_stored_once(tiny):
     assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
 
 
-def test_links_and_operators_stay_on_the_chip_until_a_reset_or_a_failure():
+def test_links_and_operators_stay_on_the_chip_until_a_failure():
     rng = np.random.default_rng(9)
     u, *work = draw_unitaries(rng, 3), draw_states(rng, 4), draw_pairs(rng, 3, 4)
 
@@ -318,9 +318,6 @@ def test_links_and_operators_stay_on_the_chip_until_a_reset_or_a_failure():
 
     with ModelledBoard(LARGE) as board, tmesh.open_core(board.device) as device:
         assert [count_stores(each) for each in (u, u, u.mT, u)] == [2, 0, 1, 1]
-        board.restart()
-        device.connection.reconnect()
-        assert count_stores(u) == 2
         for call in (lambda: device.evolve_pairs(u.mT, *work), device.connection.counters):
             failure = mock.patch.object(
                 device.connection.link, "exchange", side_effect=KeyboardInterrupt
@@ -421,8 +418,9 @@ def test_a_board_serves_again_after_an_interrupt_in_a_long_sweep(monkeypatch):
                 device.evolve_pairs(*work, 10**7)
         with pytest.raises(tmesh.LinkError, match="not connected; open the core again"):
             device.evolve_pairs(*work)
-        device.connection.reconnect()
-        assert_equal(device.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
+        device.close()
+        with tmesh.open_core(board.device, timeout=PATIENCE) as again:
+            assert_equal(again.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
 
 
 def test_an_interrupt_ends_a_long_call_of_the_simulator_and_leaves_it_usable(engine):

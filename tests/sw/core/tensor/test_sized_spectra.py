@@ -66,7 +66,7 @@ def test_a_flagged_matrix_gets_further_sweeps(n):
 @pytest.mark.parametrize("config", [CONFIG, "ecpix5-map", "ecpix5-trail"])
 def test_a_board_refuses_the_other_sizes(config):
     for name in "eigh", "eigvalsh", "entropy":
-        with pytest.raises(tmesh.NotSupported, match="sizes 2 and 4, and only model 3"):
+        with pytest.raises(tmesh.NotSupported, match="sizes 2 and 4; for size 3, use"):
             getattr(open_modelled(config), name)(draw_states(3, 3))
 
 

@@ -1,4 +1,4 @@
-"""The gossip step of arithmetic 3, on Bloch vectors. This module defines its bits.
+"""The Pauli step, which gossips on Bloch vectors. This module defines its bits.
 
 The step is the partial swap of `tmesh.core.tensor.golden.sweeps`, ρ′ = Tr U(ρ(a) ⊗ ρ(b))U†, written
 in the Pauli basis. With the link's rotation R, c = cos η and s = sin η, it takes 30

@@ -77,15 +77,6 @@ def _divide_by_trace(name: str, x: ComplexArray) -> ComplexArray:
         return checks.finite(name, x / traces[..., None, None])
 
 
-def binary_entropy(length: FloatArray) -> FloatArray:
-    """Return the entropy in nats of a qubit whose Bloch vector has this `length`.
-
-    A length above 1 counts as 1.
-    """
-    clipped = np.clip(np.abs(checks.reals("length", length)), 0, 1)
-    return _entropy((1 + clipped[..., None] * np.array([1, -1])) / 2)
-
-
 def _entropy(values: FloatArray) -> FloatArray:
     """Return −Σ λ ln λ for eigenvalues (..., n) between 0 and 1."""
     logarithms = np.log(np.where(values > 0, values, 1.0))
