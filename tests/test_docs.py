@@ -130,14 +130,13 @@ def test_pages_name_only_things_that_exist() -> None:
 
 
 def test_the_manual_offers_no_choice_of_methods_or_ledgers() -> None:
-    """Only the eigensolver's gateware still has versions, which its measurement selects."""
     choice = re.compile(r"--arithmetic|arithmetic=|--ledger-version|ledger = 2")
     lines = [
         (page, line)
         for page, text in TEXTS.items()
         if page != "CHANGELOG.md"
         for line in text.splitlines()
-        if choice.search(line) and "tmesh measure convergence" not in line
+        if choice.search(line)
     ]
     assert not lines
 

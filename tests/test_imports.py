@@ -64,6 +64,7 @@ ROBOTS |= {"poses": "node", "simulation": "simulation", "cli": "cli"}
 #: The only imports of a higher layer, each inside of a function.
 UPWARDS = {
     ("tmesh.node.faults", "tmesh.simulation"),
+    ("tmesh.cli.check", "tmesh_lab"),
     ("tmesh.cli.protocols", "tmesh_lab"),
     ("tmesh.cli.run", "tmesh_lab"),
 }
@@ -109,10 +110,6 @@ def test_a_layer_imports_only_those_below_it(graph) -> None:
     assert upwards == set()
 
 
-#: Tools that measure or check the blocks of all owners, and so need all folders. So does the lab.
-COMPARE_OWNERS = {"tmesh_hw.asic.operands", "tmesh_sim.batches"}
-
-
 def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
     importers = set()
     for name, path in MODULES.items():
@@ -122,7 +119,7 @@ def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
                 owners = {find_owner(f"{node.module}.{alias.name}") for alias in node.names}
                 if owners - {"trunk"}:
                     importers.add(name)
-    assert importers == COMPARE_OWNERS
+    assert not importers
 
 
 #: The modules that import names at their first use.
@@ -164,7 +161,8 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
 
 def test_only_commands_reach_the_lab(graph) -> None:
     """`tmesh measure` finds its own by name."""
-    assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols", "tmesh.cli.run"}
+    commands = {"tmesh.cli.check", "tmesh.cli.protocols", "tmesh.cli.run"}
+    assert list_importers(graph, "tmesh_lab") == commands
 
 
 def test_agents_import_no_device_network_clock_or_randomness() -> None:

@@ -178,7 +178,7 @@ def test_votes_and_calls_keep_their_bits_on_a_verilated_engine(config):
     with tmesh.open_core("verilator", config) as device:
         for name in EXPECTED["votes on engines"]:
             assert not any(check_vote(device, name).host_operations.values())
-        for name in EXPECTED["calls on engines"]:
+        for name in JOINT_CALLS:
             check_call(device, name)
 
 
@@ -255,7 +255,9 @@ def test_a_verilated_engine_gives_the_released_replies(config):
             words = to_words(packet, PACKETS[config]["link"])
             is_last = np.arange(len(words)) == len(words) - 1
             length = len(to_words(reply, PACKETS[config]["link"]))
-            assert device._exchange(words, is_last, length).tobytes().hex() == reply, command
+            assert device.connection._exchange(words, is_last, length).tobytes().hex() == reply, (
+                command
+            )
 
 
 def test_the_certificates_of_runs_verify_under_their_geneses(release):

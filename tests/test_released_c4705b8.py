@@ -51,7 +51,9 @@ def folders() -> list[Path]:
 @pytest.mark.parametrize("arguments", EXPECTED["fuse"])
 def test_released_tables_keep_their_findings_and_bits(arguments: str) -> None:
     check_fused_table(
-        arguments, EXPECTED["fuse"][arguments], retired={"attitude", "angles", "frames", "graph"}
+        arguments.replace("--config ecpix5", "--config ecpix5-tensor"),  # its successor
+        EXPECTED["fuse"][arguments],
+        retired={"attitude", "angles", "frames", "graph"},
     )
 
 

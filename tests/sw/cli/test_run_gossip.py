@@ -118,25 +118,22 @@ def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
     expected = pytest.approx([*false, misses.pop(false), max(misses.values())], abs=0.1)
     assert read(r"(?s)(\d)–(\d) misses by (\S+)°.*the worst misses by (\S+)°") == expected
 
-    coherence, worst, half_turn = [], [], Rotation.from_quat([0, 0, 1, 0])
+    coherence = []
     for vectors in stages.read_bloch_vectors(common=False)[[0, -1]]:
-        # A maximally mixed agent adds nothing to the coherence. Its frame is a tie, which the
-        # eigensolver breaks for the last axis: that is half a turn about z.
+        # A maximally mixed agent adds nothing to the coherence.
         units = vectors / np.linalg.norm(vectors, axis=-1, keepdims=True).clip(1e-9)
         mean = np.mean([frames[i].inv().apply(units[i]) for i in range(5)], axis=0)
         coherence.append(np.linalg.norm(mean, axis=-1).mean())
-        held = [
-            Rotation.align_vectors(axes, np.eye(3))[0] if axes.any() else half_turn
-            for axes in vectors
-        ]
-        mixtures = np.zeros((5, 4, 4))
-        for i, j in misses:  # the kept links
-            for agent, guess in (i, links[i, j] * held[j]), (j, links[i, j].inv() * held[i]):
-                mixtures[agent] += np.outer(guess.as_quat(), guess.as_quat())
-        worst.append(entropy(np.linalg.eigvalsh(mixtures).clip(0), axis=1).max())
     assert read(r"coherence +(\S+) → (\S+),") == pytest.approx(coherence, abs=1e-3)
-    printed = read(r"(?s)worst entropy +(\S+) nat.*at most (\S+) nat")
-    assert printed == pytest.approx(worst, rel=0.05, abs=4e-4)
+
+    mixtures = np.zeros((5, 4, 4))
+    for i, j in misses:  # the kept links
+        for agent, guess in (i, links[i, j] * frames[j]), (j, links[i, j].inv() * frames[i]):
+            mixtures[agent] += np.outer(guess.as_quat(), guess.as_quat())
+    worst = entropy(np.linalg.eigvalsh(mixtures).clip(0), axis=1).max()
+    first, last = read(r"(?s)worst entropy +(\S+) nat.*at most (\S+) nat")
+    assert stages.entropy_limit < first < np.log(4)  # a mixed agent's frame is arbitrary
+    assert last == pytest.approx(worst, abs=4e-4)
 
     picture = Path("run.svg").read_text(encoding="utf-8")
     for figure in triangles, re.search(r"\S+ → 1.000", text).group():

@@ -1,7 +1,7 @@
 """`model` repeats a fusion that a core refuses, with the same bits, and the result says so."""
 
 import dataclasses
-import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -102,13 +102,10 @@ def run_beside(config, *arguments):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--resilience", "0"]])
-def test_the_command_fuse_tells_a_fallback_once_with_its_cause(options, tmp_path):
-    file, result = EXAMPLES / "protocol/headings.csv", tmp_path / "result.json"
-    notes = run_beside(TINY, "fuse", file, "--json", result, *options)
+def test_the_command_fuse_tells_a_fallback_once_with_its_cause(options):
+    notes = run_beside(TINY, "fuse", EXAMPLES / "protocol/headings.csv", *options)
     (note,) = (line for line in notes.splitlines() if "model" in line)
-    total = sum(json.loads(result.read_bytes())["operations"].values())
-    assert f"{total:,} of {total:,} operations" in note
-    assert "too small" in note
+    assert re.search(r"computed (\S+) of \1 operations .* too small", note)
 
 
 @pytest.mark.slow

@@ -113,7 +113,7 @@ PURE: list[tuple[str, Callable[[], object]]] = [
      lambda: cordic.transform(INTEGERS, INTEGERS, np.arange(3), False, FORMAT)),
     (r"x must be integers \(..., n, n, 2\), not float64",
      lambda: jacobi.eigh(np.full((2, 2, 2), 0.5), 16, vectors=True)),  # type: ignore[arg-type]
-    (r"x must be integers \(..., n, n, 2\), n 2, 4 or 8, not \(3, 3, 2\)",
+    (r"x must be integers \(..., n, n, 2\), n 2 or 4, not \(3, 3, 2\)",
      lambda: jacobi.eigh(np.zeros((3, 3, 2), dtype=np.int64), 16, vectors=True)),
     (r"x holds 131072, which does not fit Q\(2,16\)",
      lambda: jacobi.eigh(np.full((4, 4, 2), 1 << 17), 16, vectors=False)),
@@ -121,7 +121,7 @@ PURE: list[tuple[str, Callable[[], object]]] = [
      lambda: jacobi.eigh(np.zeros((2, 2, 2), np.int64), 16, vectors=2)),  # type: ignore[arg-type]
     ("config must be a name or a CoreConfig, not list", lambda: tmesh.open_core("model", [])),  # type: ignore[arg-type]
     ("trace must be a path, not 5", lambda: tmesh.open_core("verilator", trace=5)),  # type: ignore[arg-type]
-    ("trace must be a path, not True", lambda: tmesh.open_core("model", trace=True)),  # type: ignore[arg-type]
+    ("trace must be a path, not True", lambda: tmesh.open_core("verilator", trace=True)),  # type: ignore[arg-type]
 ]  # fmt: skip
 
 
@@ -196,7 +196,7 @@ def test_a_bad_seed_is_refused(number: int) -> None:
                 linear(seeds)  # type: ignore[arg-type]
         with pytest.raises(tmesh.InvalidInput, match="scenario must be a Scenario, not str"):
             tmesh.run("swarm.toml", device)  # type: ignore[arg-type]
-        with pytest.raises(tmesh.InvalidInput, match="device must be an open device, not str"):
+        with pytest.raises(tmesh.InvalidInput, match="device must be an open core, not str"):
             tmesh.run(SMALL, "model")  # type: ignore[arg-type]
 
 

@@ -129,6 +129,7 @@ def test_sightings_without_an_overlap_place_no_second_agent() -> None:
     ],
 )
 def test_a_bad_option_gets_one_line(capsys, file: str, options: str, message: str) -> None:
-    assert main(["fuse", str(EXAMPLES / f"{file}.csv"), *options.split()]) != 0
+    (path,) = EXAMPLES.glob(f"*/{file}.csv")
+    assert main(["fuse", str(path), *options.split()]) != 0
     shown, error = capsys.readouterr()
     assert (shown, message in error.splitlines()[-1]) == ("", True), error

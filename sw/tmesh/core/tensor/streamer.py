@@ -24,7 +24,7 @@ from tmesh.support.errors import InvalidInput
 _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
 
 
-class StreamDriver(ChannelDriver):
+class MatrixStreamDriver(ChannelDriver):
     """Gives the bits of `core.tensor.golden.fixed.execute` on a tensor engine."""
 
     def solve_spectra(

@@ -107,7 +107,7 @@ def test_payments_are_no_stream():
         ({"question": {"kind": "frames"}, "config": "ecpix5-tensor"}, "ecpix5-tensor"),
         ({"question": {"kind": "point", "then": {"kind": "trail"}}}, "ecpix5-trail"),
         ({"question": {"kind": "map"}, "config": "ulx3s-25f-tensor"}, "ecpix5-map"),
-        ({"question": {"kind": "trail", "then": {"kind": "direction"}}}, "ecpix5-map"),
+        ({"question": {"kind": "trail", "then": {"kind": "direction"}}}, "ecpix5-trail"),
         ({"device": "serial:/dev/ttyUSB0"}, None),
         ({"device": "serial:/dev/ttyUSB0", "config": "ecpix5-map"}, "ecpix5-map"),
     ],

@@ -1,17 +1,14 @@
 """Scenarios on a shared radio."""
 
-import json
 import math
 from collections import Counter
 from unittest import mock
 
 import numpy as np
 import pytest
-from typer.testing import CliRunner
 
 import tmesh
 from tests.public_data import find_data
-from tmesh.cli.main import app
 from tmesh.cli.report.run_summary import format_run
 from tmesh.consensus.seam import Broadcast
 from tmesh.consensus.sections import SectionAgent, frame
@@ -134,15 +131,3 @@ def test_the_shipped_thousand_has_fifteen_neighbours_and_decides_in_small():
     mesh = Mesh(shipped.topology, shipped.agents, np.random.default_rng(0))
     assert np.mean([len(near) for near in mesh.neighbours]) == pytest.approx(15, abs=0.5)
     assert tmesh.run(shipped.varied(agents=20, topology={"radius": 0.5})).answers[0].right
-
-
-def test_the_command_measures_sections_beside_the_flooded_sum(tmp_path):
-    pytest.importorskip("py_arkworks_bls12381")
-    variants = ["--variant", "single-votes", "--variant", "flooded-sum"]
-    options = ["--agents", "20", "--neighbours", "8", "--json", str(tmp_path / "rows.json")]
-    assert CliRunner().invoke(app, ["measure", "radio", *variants, *options]).exit_code == 0
-    twice, once = (
-        row["runs"][0] for row in json.loads((tmp_path / "rows.json").read_text())["rows"]
-    )
-    assert twice["right"] == once["right"] == twice["decided"] == once["decided"] == 1
-    assert once["bytes"] < twice["bytes"]
