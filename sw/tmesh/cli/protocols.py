@@ -92,7 +92,7 @@ def protocols(
         check_message_limits(chosen)
         warn_of_unused_settings(chosen)
         print_file_notes(chosen.list_file_notes())
-        if chosen.question is not None and not report.suits_baselines(chosen):
+        if not report.suits_baselines(chosen):
             _refuse_options(context, "only", "picture")
             _compare_errors(chosen, seeds, output, json_path)
             return

@@ -117,8 +117,9 @@ def test_the_record_of_a_dense_mesh_agrees_with_a_swarms(option):
     swarm = fuse(lines)
     assert "parts" not in swarm
     assert result["entropy"] == pytest.approx(swarm["entropy"], rel=0.2)
-    for key in swarm.keys() - {"value", "digest", "entropy"}:
-        assert result[key] == swarm[key]
+    assert result["searched"] == (option == "--trust-odometry")  # it takes the local search
+    for key in swarm.keys() - {"value", "digest", "entropy", "searched"}:
+        assert result[key] == swarm[key], key
     assert not fuse(lines, option, "--faults=5")["backed"]
 
 

@@ -153,7 +153,7 @@ async def test_a_journal_shows_open_decisions(tmp_path: Path) -> None:
     *_, folder = folders(tmp_path, 4, 7_520)
     async with tmesh.Node(folder) as node:
         opened = asyncio.create_task(node.decide("pad 3", {"east": 0.75, "west": 0.25}))
-        await asyncio.sleep(0.05)
+        await asyncio.sleep(3)  # a node first waits for its peers
         shown = call("journal", "show", folder)
         opened.cancel()
     report = encode_evidence({"east": 0.75, "west": 0.25}, 3)

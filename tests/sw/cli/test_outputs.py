@@ -40,12 +40,9 @@ def read_files():
         "run swarm.toml --json same.svg --picture same.svg",
         "run swarm.toml --json net/0/secret.key",
         "run swarm.toml --json net/0/seals/0a/1.seal",
-        "arena swarm.toml --runs ring.csv",
-        "arena swarm.toml --runs same --json same",
         "protocols swarm.toml --output ring.csv",
         "protocols swarm.toml --json build/protocols.jsonl",
         "fuse points.csv --output points.csv",
-        "hops --trace ring.csv --json ring.csv",
         "board --trace same.vcd --json same.vcd",
         "node decide net/0 pad east=1 --certificate net/0/swarm.json",
         "genesis net/0/member.json --output net/0/secret.key",
@@ -77,15 +74,7 @@ def test_a_size_beyond_its_limit_is_refused_before_any_process_starts(command, c
     assert not Path("build/protocols.jsonl").exists()
 
 
-@pytest.mark.parametrize(
-    ("command", "warning"),
-    [
-        ("arena swarm.toml --hops 2", "--hops has no effect without --topology"),
-        ("arena swarm.toml --topology ring", "topology.kind has no effect"),
-        ("protocols --rounds --channel lan", "--channel has no effect with --rounds"),
-    ],
-)
-def test_an_option_without_effect_gets_a_warning(command, warning, capsys):
-    assert main([*command.split(), "--seeds", "3000000"]) == 2
-    assert warning in (errors := capsys.readouterr().err)
+def test_an_option_without_effect_gets_a_warning(capsys):
+    assert main(["protocols", "--rounds", "--channel", "lan", "--seeds", "3000000"]) == 2
+    assert "--channel has no effect with --rounds" in (errors := capsys.readouterr().err)
     assert "the limit of 2,000,000" in errors

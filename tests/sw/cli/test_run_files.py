@@ -32,7 +32,7 @@ def test_tables_of_pandas_decide_and_their_assumptions_are_shown(capsys):
     write_scenario(edges=f",source,target\n{links}", evidence="0,1\n" + "0.1,0.9\n" * 5)
     assert main(["run", "base.toml", "--json", "run.json"]) == 0
     result = json.loads(Path("run.json").read_text())
-    assert (result["decided"], result["outcome"]) == (1, 1)
+    assert (result["decided"], result["answers"][0]["value"]) == (1, "1")
     assert "tmesh: note: edges.csv: index columns" in capsys.readouterr().err
     assert Scenario.load("base.toml").edges_given().tolist() == list(map(list, ALL_PAIRS))
 

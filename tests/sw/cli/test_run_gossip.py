@@ -177,7 +177,7 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
         (["seconds=0.5"], "No honest agent has a certificate"),
         (["byzantine={equivocate=[0]}"], "1 excluded by a fraud proof"),
         (
-            ["agents=8", "topology.kind=ring", "question.lie=60", "byzantine={evidence=1}"],
+            ["agents=40", "topology.kind=ring", "question.noise=4", "byzantine.deceive-one=0"],
             "The frames are wrong",
         ),
         (["agents=13", "byzantine={deceive=3}"], "mean weight"),

@@ -280,7 +280,7 @@ def test_a_cell_changes_with_the_file_of_a_later_question() -> None:
     ("command", "reason"),
     [
         ("protocols frames --agents 30", "--agents has no effect"),
-        ("protocols default", "without partitions"),
+        ("protocols ledger", "keep no ledger"),
     ],
 )
 def test_an_unsuitable_scenario_gets_a_line(

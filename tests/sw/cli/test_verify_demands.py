@@ -86,7 +86,7 @@ def test_a_genuine_receipt_that_does_not_fit_has_status_1(verify, demands, misse
         ("paid --amount 30.000", "thousands"),
         ("paid --amount -30", "positive whole number"),
         ("swarm.json --memo=", "no receipt"),
-        ("paid --to 1 --keys simulated:3:0", "--to is for a receipt"),
+        ("paid --to 1 --keys simulated:3:0", "each demand needs the swarm file"),
         ("paid --to 1 --commits x", "--to is for a receipt"),
     ],
 )

@@ -151,7 +151,6 @@ def test_a_run_without_a_certificate_says_why(text, advice, capsys):
 @pytest.mark.parametrize(
     ("text", "command", "reason"),
     [
-        (FILE, "run", "hertz: a stream needs a table [question]"),
         *(
             (FILE.replace("10", hertz) + QUESTION, "run", "hertz: ")
             for hertz in ("0", "201", "nan", '"fast"')
@@ -175,9 +174,7 @@ def test_bad_input_gets_one_line(text, command, reason, capsys):
 
 def test_a_campaign_refuses_a_stream(capsys):
     Path("swarm.toml").write_text(FILE + QUESTION)
-    Path("campaign.toml").write_text(
-        'scenario = "swarm.toml"\nmodel = "messages"\n[vary]\nkills = [0]'
-    )
+    Path("campaign.toml").write_text('scenario = "swarm.toml"\n[vary]\nkills = [0]')
     assert main(["campaign", "campaign.toml"]) == 2
     [line] = capsys.readouterr().err.splitlines()
     assert "only `tmesh run`" in line

@@ -33,7 +33,7 @@ def test_ctrl_c_ends_a_run_and_shows_what_is_there(
     path = tmp_path / "run.json"
     assert main(["run", "--device", "model", "--json", str(path)]) == 130
     shown = capsys.readouterr()
-    assert "decided" in shown.out
+    assert "No honest agent has a certificate" in shown.out
     assert "interrupted: these are the results after 0.0 simulated seconds" in shown.err
     assert path.exists()
 

@@ -22,7 +22,7 @@ def test_every_spectrum_stays_within_the_typical_errors(n, f):
 def test_a_short_search_stays_within_the_typical_errors():
     pool = np.concatenate(list(spectra(np.random.default_rng(1), 100, 4, 16).values()))
     limits = bounds.TYPICAL_SIZED_JACOBI[4]
-    for (name, score, steps), limit in zip(searches(4, 2), limits, strict=True):
+    for (name, score, steps), limit in zip(searches(4), limits, strict=True):
         _, largest = climb(pool, 16, steps, 4, 1, score, survivors=20)
         assert largest[steps] < limit, name
 
