@@ -12,13 +12,13 @@ import pytest
 from tmesh_hw import catalogue, ip
 from tmesh_hw.boards import BOARDS, build
 
-#: The start of the SHA-256 of each board's RTLIL, with a build digest of zero. `ecpix5-map` is
-#: missing, because its present circuit has not been routed.
+#: The start of the SHA-256 of each board's RTLIL, with a build digest of zero.
 BOARD_HASHES = {
     "ulx3s-25f-tensor": "c92f36824678e193ec25174c258fc615",
     "ecpix5-tensor": "fd46849c6f814ba31caddbd7886e8391",
     "ulx3s-25f-trail": "84fcfd18110d5a15ecf17dd88c0ff510",
     "ecpix5-trail": "fbdf478a45ae5625f7ffdcf97e7805ee",
+    "ecpix5-map": "73d5599f4bea801aeb23c08f2fdf3c69",
     "ulx3s-25f-map": "20b161a57c95daa05ed3d054c094b649",
 }
 
@@ -44,7 +44,7 @@ def hash_text(text):
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(name=["ecpix5-tensor", "ulx3s-25f-trail", "ecpix5-trail", "ulx3s-25f-map"])
+@pytest.mark.long_cases(name=[name for name in BOARD_HASHES if name != "ulx3s-25f-tensor"])
 @pytest.mark.parametrize("name", BOARD_HASHES)
 def test_a_routed_board_keeps_its_circuit(name):
     pytest.importorskip("amaranth_boards")
