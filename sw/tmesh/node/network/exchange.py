@@ -22,6 +22,7 @@ from tmesh.node.network.session import (
     HELLO,
     RUN_BYTES,
     VERSION,
+    Lane,
     Session,
 )
 
@@ -47,6 +48,9 @@ RATE, BURST = 4e6, 4e6
 
 #: The least bytes that a received datagram or message counts as, for the work of handling it.
 LEAST_BYTES = 256
+
+#: The same limit for the answers to a peer's hellos, in each `Lane`.
+HELLO_RATE, HELLO_BURST = 2e5, 2e5
 
 #: A message is sent only if the limit has room for it this many times, so short ones pass first.
 HEADROOM = 3
@@ -74,8 +78,8 @@ class Peer:
     session: Session
     #: The destination of data: the last address that the peer proved, or the wire's first guess.
     address: Address | None = None
-    #: The addresses that the peer's name resolves to, set by the wire. A lost peer is greeted at
-    #: each.
+    #: The addresses that the peer's name resolves to, set by the wire. Each is greeted while the
+    #: peer is lost, or answers at another address.
     candidates: tuple[Address, ...] = ()
     #: Why the peer is unreachable, if the wire knows.
     problem: str | None = None
@@ -86,6 +90,10 @@ class Peer:
     unanswered: int = 0
     #: The time of the last hello to an unproven address that a datagram came from.
     challenged: float = -math.inf
+    #: The time of the last hellos to the `candidates` while another address was in use.
+    recalled: float = -math.inf
+    #: The source of the peer's last data.
+    sending_from: Address | None = None
     #: Half of the last round trip.
     delay: float | None = None
     #: Set when the peer is new, back or restarted. The node clears it when it starts catching up.
@@ -101,6 +109,26 @@ class Peer:
     def is_answering(self, now: float) -> bool:
         """Tell whether the peer was heard in the last `SILENCE` seconds."""
         return self.heard is not None and now - self.heard <= SILENCE
+
+    def find_lane(self, address: Address) -> Lane:
+        """Return the lane of the hellos to and from an address."""
+        if address in self.candidates:
+            return Lane.LISTED
+        if address == self.address:
+            return Lane.CURRENT
+        return Lane.SENDING if address == self.sending_from else Lane.OTHER
+
+    def may_move_to(self, proven: Address, now: float) -> bool:
+        """Tell whether the link should use an address that has just answered a challenge.
+
+        An outsider that passes hellos on can give such a proof, but it gets no data to pass on. So
+        a link that works moves only to a listed address, or to the source of the peer's data.
+        """
+        return self.find_lane(proven) != Lane.OTHER or not self.is_answering(now)
+
+    def build_hello(self, to: Address) -> Datagram:
+        """Return a hello that challenges an address."""
+        return Datagram(self.number, to, self.session.hello(to, self.find_lane(to)))
 
     def needs_hello(self, now: float) -> bool:
         """Tell whether the peer is due for a hello, a handshake datagram that asks for an answer.
@@ -162,6 +190,7 @@ class Exchange:
         self._next_search = -math.inf
         self._searches = Shares(SEARCH_RATE, SEARCH_BURST)
         self._incoming, self._outgoing = Shares(RATE, BURST), Shares(RATE, BURST)
+        self._answers = Shares(HELLO_RATE, HELLO_BURST)
         self.peers = {
             peer: Peer(peer, Session(me, peer, _derive_shared_secret(secret, key), swarm, run))
             for peer, key in keys.items()
@@ -223,7 +252,7 @@ class Exchange:
         for peer in peers:
             if not peer.is_answering(now):
                 self.answering.discard(peer.number)
-            datagrams += self._send_due_hellos(peer, now)
+            datagrams += self._send_due_hellos(peer, now) + _greet_listed(peer, now)
             datagrams += _seal_contents(peer, peer.receiver.questions(now))
         self.idle_until = -math.inf
         if len(self.answering) == len(self.peers) and not self.is_urgent():
@@ -278,24 +307,28 @@ class Exchange:
         addresses = [peer.address]
         if not peer.is_answering(now):
             addresses += [address for address in peer.candidates if address != peer.address]
-        return [Datagram(peer.number, to, peer.session.hello(to)) for to in addresses]
+        return list(map(peer.build_hello, addresses))
 
     def _challenge_source(self, peer: Peer, source: Address, now: float) -> list[Datagram]:
         """Ask a peer that sent from a new address to prove that it also receives there."""
         if source == peer.address or now - peer.challenged < RETRY:
             return []
         peer.challenged = now
-        return [Datagram(peer.number, source, peer.session.hello(source))]
+        return [peer.build_hello(source)]
 
     def _handle_hello(self, peer: Peer, data: bytes, source: Address, now: float) -> list[Datagram]:
-        earlier_run = peer.session.peer_run
-        greeting = peer.session.greet(data, source, known=source == peer.address)
+        earlier_run, lane = peer.session.peer_run, peer.find_lane(source)
+        greeting = peer.session.greet(data, source, known=source == peer.address, lane=lane)
         if greeting is None:
             return []
-        replies = [] if greeting.reply is None else [Datagram(peer.number, source, greeting.reply)]
+        may_answer = self._answers.take((peer.number, lane), LEAST_BYTES, now)
+        reply = greeting.reply if may_answer else None
+        replies = [] if reply is None else [Datagram(peer.number, source, reply)]
         if greeting.proven:
             peer.returned |= peer.session.peer_run != earlier_run
-            return replies + self._accept_address(peer, source, now)
+            if peer.may_move_to(source, now):
+                return replies + self._accept_address(peer, source, now)
+            return replies
         if not replies and peer.unanswered:
             # The answer may come from another address than the question went to.
             return self._challenge_source(peer, source, now)
@@ -319,6 +352,7 @@ class Exchange:
         self, peer: Peer, content: bytes, source: Address, now: float
     ) -> list[Datagram]:
         self._mark_heard(peer, now)
+        peer.sending_from = source
         self._incoming.charge(peer.number, max(len(content), LEAST_BYTES), now)
         hellos = self._challenge_source(peer, source, now)
         if content[:1] == WANT:
@@ -332,6 +366,15 @@ class Exchange:
             return hellos
         self.idle_until = -math.inf
         return hellos + _seal_contents(peer, peer.receiver.questions(now))
+
+
+def _greet_listed(peer: Peer, now: float) -> list[Datagram]:
+    """Return the hellos that keep trying the listed addresses of a peer that answers elsewhere."""
+    is_elsewhere = peer.is_answering(now) and peer.address not in peer.candidates
+    if not is_elsewhere or now - peer.recalled < QUIET:
+        return []
+    peer.recalled = now
+    return list(map(peer.build_hello, peer.candidates))
 
 
 def _seal_contents(peer: Peer, contents: Iterable[bytes]) -> list[Datagram]:

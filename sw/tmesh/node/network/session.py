@@ -5,15 +5,18 @@ random *run id*. A session begins with handshake datagrams, the *hellos*. A hell
 which the peer can answer only if it is running and receives at the hello's destination address.
 
 The keys for data depend on both agents' run ids. A datagram from before a restart therefore does
-not decrypt, and a replayed hello has no effect. The two formats are::
+not decrypt. A replayed hello proves nothing, but it gets an answer, which an outsider can pass to
+the peer. So a proof alone must not move a link; see `Peer.may_move_to`. The two formats are::
 
     hello: version 1, kind 1, sender | nonce   | ChaCha20-Poly1305 of: run id, challenge, answer
     data:  version 1, kind 2, sender | counter | ChaCha20-Poly1305 of: content
 """
 
+import enum
 import hashlib
 import secrets
 import struct
+from collections import defaultdict
 from typing import NamedTuple
 
 from cryptography.exceptions import InvalidTag
@@ -42,6 +45,15 @@ _NONCE_PAD = bytes(NONCE_BYTES - COUNTER.size)
 _HELLO_START, _DATA_START = HEAD.size + NONCE_BYTES, HEAD.size + COUNTER.size
 
 
+class Lane(enum.Enum):
+    """The class of an address. No traffic in one lane can use up or spoil the hellos of another."""
+
+    LISTED = "on the peer's card"
+    CURRENT = "in use, but not listed"
+    SENDING = "not yet in use, but the source of the peer's data"
+    OTHER = "any other"
+
+
 class Greeting(NamedTuple):
     """The result of handling a *hello*, the handshake datagram of an encrypted session.
 
@@ -66,7 +78,8 @@ class Session:
     def __init__(self, me: int, peer: int, secret: bytes, swarm: bytes, run: bytes) -> None:
         self._me, self._secret, self._swarm, self._run = me, secret, swarm, run
         self._hellos = self._derive_cipher(b"hello")
-        self._asking = secrets.token_bytes(32)
+        #: The secrets of the open challenges. A proof uses up that of its lane.
+        self._asking = defaultdict[Lane, bytes](lambda: secrets.token_bytes(32))
         self._theirs = b""
         self._sent, self._window = 0, ReplayWindow()
 
@@ -80,11 +93,13 @@ class Session:
         """The random id that the peer generated at its last start; empty before the handshake."""
         return self._theirs
 
-    def hello(self, address: object) -> bytes:
+    def hello(self, address: object, lane: Lane = Lane.LISTED) -> bytes:
         """Return a handshake datagram, whose answer will prove the peer reachable at `address`."""
-        return self._encode_hello(self._make_challenge(address), _NOTHING)
+        return self._encode_hello(self._make_challenge(address, lane), _NOTHING)
 
-    def greet(self, data: bytes, source: object, *, known: bool) -> Greeting | None:
+    def greet(
+        self, data: bytes, source: object, *, known: bool, lane: Lane = Lane.LISTED
+    ) -> Greeting | None:
         """Handle a handshake datagram that came from the address `source`.
 
         Returns None if the datagram is forged. Otherwise the result holds the reply to send, if
@@ -98,15 +113,16 @@ class Session:
         if opened is None or len(opened) != RUN_BYTES + 2 * QUESTION_BYTES:
             return None
         run, asked = opened[:RUN_BYTES], opened[RUN_BYTES:-QUESTION_BYTES]
-        proven = opened[-QUESTION_BYTES:] == self._make_challenge(source)
+        proven = opened[-QUESTION_BYTES:] == self._make_challenge(source, lane)
         if proven:
-            self._asking = secrets.token_bytes(32)
+            del self._asking[lane]
             if run != self._theirs:
+                self._asking.clear()  # a late proof must not bring the former keys back
                 self._derive_keys(run)
         if asked == _NOTHING:
             return Greeting(proven, None)
         settled = run == self._theirs and (known or proven)
-        question = _NOTHING if settled else self._make_challenge(source)
+        question = _NOTHING if settled else self._make_challenge(source, lane)
         return Greeting(proven, self._encode_hello(question, asked))
 
     def seal(self, content: bytes) -> bytes:
@@ -135,10 +151,10 @@ class Session:
         self._receiving = self._derive_cipher(run + self._run)
         self._window = ReplayWindow()
 
-    def _make_challenge(self, address: object) -> bytes:
+    def _make_challenge(self, address: object, lane: Lane) -> bytes:
         """Return a handshake challenge; echoing it proves that a peer receives at `address`."""
         text = repr(address).encode()
-        return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking).digest()
+        return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking[lane]).digest()
 
     def _encode_hello(self, question: bytes, answer: bytes) -> bytes:
         head, nonce = HEAD.pack(VERSION, HELLO, self._me), secrets.token_bytes(NONCE_BYTES)
