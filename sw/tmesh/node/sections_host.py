@@ -46,6 +46,7 @@ from tmesh.node.absences import Absences
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
+from tmesh.node.health import PATIENCE, describe_witnesses
 from tmesh.node.home import Home
 from tmesh.node.host import Host
 from tmesh.node.inquiry import Inquiry
@@ -142,7 +143,7 @@ class SectionsHost(Host):
         labels, report = list_labels(evidence), self._encode_evidence(evidence)
         self._participation.note_spelling(slot, evidence)
         has_opened = False
-        with self._news.subscribe(slot) as news:
+        with self._news.subscribe(slot) as news, self._announce_delay(slot):
             while (certificate := self._find_final(slot, labels)) is None:
                 if not has_opened and self._membership.admits_slot(slot):
                     has_opened = True
@@ -158,6 +159,23 @@ class SectionsHost(Host):
             certificate = self._own_frame.localise(certificate, evidence)
         verdict = respell_name(certificate.verdict, evidence)
         return dataclasses.replace(certificate, verdict=verdict, late=is_late, warnings=warnings)
+
+    @contextlib.contextmanager
+    def _announce_delay(self, slot: Slot) -> Iterator[None]:
+        """Log what a slot waits for, if the block takes long and witnesses are missing."""
+
+        def announce() -> None:
+            instance = self.agent.instances.get(slot.id)
+            if instance is not None and not instance.section.window_started:
+                section = instance.section
+                counts = section.witnesses.bit_count(), section.count_needed_witnesses()
+                log.warning("%r waits: %s", slot.name, describe_witnesses(*counts))
+
+        timer = self._loop.call_later(PATIENCE, announce)
+        try:
+            yield
+        finally:
+            timer.cancel()
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
         """Decide the next unspent number of a resource; see `tmesh.Node.decide`."""
@@ -209,9 +227,12 @@ class SectionsHost(Host):
             "open": [
                 {
                     "decision": instance.scope.slot.name,
+                    "resource": Slot(instance.scope.slot.resource).name,
+                    "number": instance.scope.slot.number,
                     "epoch": instance.ballot.state.epoch,
                     "openings": instance.section.covered.bit_count(),
                     "witnesses": instance.section.witnesses.bit_count(),
+                    "needed_witnesses": instance.section.count_needed_witnesses(),
                 }
                 for instance in self.agent.instances.values()
             ],

@@ -345,7 +345,7 @@ class SectionAgent:
         elif report and report != signed:
             self._scope.effects.append(Late(slot))
         if is_new_call:
-            self._queue.add(slot)
+            self._queue.add(slot, is_new=True)
         if slot.id in self.instances:
             self._advance(self.instances[slot.id])
         return self._take_effects()
@@ -623,11 +623,15 @@ class SectionAgent:
         """Return the effects that are queued for the host, and clear the queue.
 
         Before that, send any pending offers: requests that the other members hold a slot that this
-        agent opened. At most `OFFERED_SLOTS` slots are on offer at once, and the rest wait. A timer
+        agent opened. Only a few slots are on offer at once, and the rest wait. A timer
         rotates the offers, so that undecided slots cannot block the waiting ones for ever.
         """
         scope = self._scope
-        while (slot := self._queue.offer_next()) is not None:
+        while True:
+            if (withdrawn := self._queue.make_room()) is not None:
+                self._drop_if_unwanted(withdrawn)
+            if (slot := self._queue.offer_next()) is None:
+                break
             openings = len(scope.journal) - len(self._beliefs)
             self._offer_slot(slot, signed=may_fill_quota(openings))
         if not self._is_rotating and (self._queue.offered or self._quotas.has_evicted):

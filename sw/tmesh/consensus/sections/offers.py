@@ -5,6 +5,9 @@ long for evidence could fill the quota and block all newer ones. To prevent that
 its undecided calls in rotation, and numbers its offers. In a full quota, a new offer evicts the
 slot with the oldest offer.
 
+A few further places serve the newest calls, and a ledger's slots need no place. So calls that
+nobody answers delay neither a payment nor a newer call.
+
 An agent must remember an opening that it signed, even after the slot is evicted. Such an opening is
 a debt of the member that asked for it, until the slot ends.
 
@@ -22,6 +25,9 @@ from tmesh.consensus.shares import Shares
 
 #: Slots that a member offers at a time.
 OFFERED_SLOTS = 32
+
+#: Further places for calls that find the others taken.
+EXPRESS_SLOTS = 8
 
 #: Slots that an agent holds for one member. The member may see a slot end before the agent does.
 QUOTA = 2 * OFFERED_SLOTS
@@ -121,37 +127,61 @@ class Debts:
 class OfferQueue:
     """The slots that this agent's host has called, of which it offers only a few at a time.
 
-    Up to `OFFERED_SLOTS` are offered to the other members. Further slots wait in a queue.
+    Up to `OFFERED_SLOTS` are offered to the other members. Further slots wait in a queue. The
+    newest calls skip that queue through `EXPRESS_SLOTS` places, and a ledger's slots always do.
     """
 
     def __init__(self) -> None:
         #: The offered slots, each with the rotations that it has seen.
         self.offered: dict[Slot, int] = {}
         self._line: dict[Slot, None] = {}
+        #: The offered slots that take turns with the queue, and those that have skipped it.
+        self._regular: dict[Slot, None] = {}
+        self._express: dict[Slot, None] = {}
+        #: The queued slots that may skip the queue: new calls, the oldest first, and blocks.
+        self._calls: dict[Slot, None] = {}
+        self._blocks: dict[Slot, None] = {}
 
     def __contains__(self, slot: Slot) -> bool:
-        return slot in self.offered or slot in self._line
+        return slot in self.offered or slot in self._line or slot in self._blocks
 
-    def add(self, slot: Slot) -> None:
-        """Queue a slot, unless it is already queued or offered."""
-        if slot not in self.offered:
-            self._line[slot] = None
+    def add(self, slot: Slot, *, is_new: bool = False) -> None:
+        """Queue a slot, unless it is already queued or offered. A new call may skip the queue."""
+        if slot in self:
+            return
+        if slot.is_of_ledger:
+            self._blocks[slot] = None
+            return
+        self._line[slot] = None
+        if is_new:
+            self._calls[slot] = None
 
     def remove(self, slot: Slot) -> None:
         """Forget a slot, whether it is offered or queued."""
         self.offered.pop(slot, None)
-        self._line.pop(slot, None)
+        for group in self._line, self._regular, self._express, self._calls, self._blocks:
+            group.pop(slot, None)
+
+    def make_room(self) -> Slot | None:
+        """Withdraw and return an old express offer, if a new call needs its place."""
+        is_full = len(self._regular) >= OFFERED_SLOTS and len(self._express) >= EXPRESS_SLOTS
+        if not (self._calls and is_full and self.offered[oldest := next(iter(self._express))]):
+            return None
+        self._withdraw(oldest)
+        return oldest
 
     def offer_next(self) -> Slot | None:
-        """Move the first queued slot to the offered ones, and return it.
-
-        Returns None if the queue is empty, or if `OFFERED_SLOTS` are already offered.
-        """
-        if not self._line or len(self.offered) >= OFFERED_SLOTS:
+        """Move a queued slot to the offered ones, and return it; None if none has a place."""
+        if self._blocks:
+            slot, places = next(iter(self._blocks)), {}
+        elif self._line and len(self._regular) < OFFERED_SLOTS:
+            slot, places = next(iter(self._line)), self._regular
+        elif self._calls and len(self._express) < EXPRESS_SLOTS:
+            slot, places = next(reversed(self._calls)), self._express
+        else:
             return None
-        slot = next(iter(self._line))
-        del self._line[slot]
-        self.offered[slot] = 0
+        self.remove(slot)
+        self.offered[slot], places[slot] = 0, None
         return slot
 
     def rotate(self) -> list[Slot]:
@@ -159,12 +189,21 @@ class OfferQueue:
 
         An offer is old if it was made before the previous call of this method. At most one offer is
         withdrawn for each queued slot. A withdrawn slot goes to the back of the queue.
+
+        Only the newest of the waiting calls may still skip the queue. They leave half of the
+        express places to the calls of the next turn.
         """
-        aged = (slot for slot, rotations in self.offered.items() if rotations)
+        aged = (slot for slot in self._regular if self.offered[slot])
         leaving = list(itertools.islice(aged, len(self._line)))
-        self.offered = {slot: n + 1 for slot, n in self.offered.items() if slot not in leaving}
-        self._line |= dict.fromkeys(leaving)
+        for slot in leaving:
+            self._withdraw(slot)
+        self.offered = {slot: rotations + 1 for slot, rotations in self.offered.items()}
+        self._calls = dict.fromkeys(list(self._calls)[-EXPRESS_SLOTS // 2 :])
         return leaving
+
+    def _withdraw(self, slot: Slot) -> None:
+        self.remove(slot)
+        self._line[slot] = None
 
 
 def may_fill_quota(openings: int) -> bool:

@@ -12,6 +12,10 @@ from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, early_value
 from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.reports import count_supporters
+from tmesh.fusion.transactions.kind import TransactionKind
+
+#: The first byte of a transaction's report.
+_TRANSACTION = bytes([TransactionKind.code])
 
 
 def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
@@ -33,6 +37,9 @@ class Section:
         self._scope, self._pool = scope, scope.pool
         #: The bitmask of the authors with evidence or a proof.
         self.witnesses = 0
+        #: The bitmask of the witnesses that have reported a transaction.
+        self._transactions = 0
+        self._had_enough = False
         #: The bitmask of the authors that the section covered when it closed; 0 before.
         self.closed_with = 0
         #: The bitmask of the members that were already absent when the section closed.
@@ -83,14 +90,28 @@ class Section:
 
     @property
     def has_enough_witnesses(self) -> bool:
-        """Whether enough agents have sent evidence to start the slot's timeouts.
+        """Whether enough agents have sent evidence to start the slot's timeouts. It stays true."""
+        if not self._had_enough:
+            self._had_enough = self.witnesses.bit_count() >= self.count_needed_witnesses()
+        return self._had_enough
 
-        The swarm's setting `witnesses` gives the required number, but at most n − f are required.
-        Here n agents decide the slot, and up to f of them are Byzantine. This cap lets a small team
-        start even if its Byzantine members stay silent.
+    def count_needed_witnesses(self) -> int:
+        """Return the number of agents whose evidence starts the slot's timeouts.
+
+        The swarm's rule `witnesses` gives it, but at most n − f are required. Here n agents decide
+        the slot, and up to f of them are Byzantine. This cap lets a small team start even if its
+        Byzantine members stay silent.
+
+        If the rule exceeds f, and at least half of the reports are transactions, the slot waits for
+        2f + 1. Fewer could only leave it undecided. Abstentions that rule out 2f + 1 end that wait.
         """
-        needed, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
-        return self.witnesses.bit_count() >= min(needed, deciders.size - deciders.faults)
+        rule, deciders = self._scope.agent.rules.witnesses, self._scope.deciders
+        needed, decisive = min(rule, deciders.size - deciders.faults), 2 * deciders.faults + 1
+        if not deciders.faults < needed < decisive or not self._transactions:
+            return needed
+        is_transaction = 2 * self._transactions.bit_count() >= self.witnesses.bit_count()
+        possible = deciders.size - (self.covered & ~self.witnesses).bit_count()
+        return decisive if is_transaction and possible >= decisive else needed
 
     def list_askers(self) -> Iterator[tuple[int, bool]]:
         """Yield each member with an offer or an opening here, and whether it has an offer."""
@@ -103,8 +124,12 @@ class Section:
     def sign_opening(self, report: bytes) -> None:
         """Sign the agent's opening, unless it has signed one. An empty report abstains."""
         if not self.has_opened:
-            self._scope.sign_item(OPENINGS, report)
-            self.witnesses |= bool(report) << self._scope.me
+            self._count_witness(self._scope.sign_item(OPENINGS, report))
+
+    def _count_witness(self, entry: Item) -> None:
+        self.witnesses |= bool(entry.body) << entry.author
+        if entry.topic == OPENINGS and entry.body[:1] == _TRANSACTION:
+            self._transactions |= 1 << entry.author
 
     def glue(self, item: Item) -> None:
         """Verify an opening or fraud proof, and add it to the section.
@@ -123,7 +148,7 @@ class Section:
         self._scope.check_item(item)
         entry = prove_fraud(first, item) if first else item
         pool.add(entry)
-        self.witnesses |= bool(entry.body) << entry.author
+        self._count_witness(entry)
         if entry.topic == PROOFS:
             self._scope.agent.effects.append(Excluded(self._scope.slot, entry))
 
