@@ -52,9 +52,9 @@ bitstream: fpga ## the bitstream of ulx3s-25f-tensor (30 min), or of another BOA
 verilog: $(VENV)/.run ## Verilog with AXI ports, of the tensor engine, a BLOCK=tensor-mac, or another CONFIG=ulx3s-25f-tensor
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
-# It needs OpenROAD and PDK_ROOT. ARGS replaces the options, as in ARGS="--margins --rule-check".
+# It needs OpenROAD and PDK_ROOT. ARGS has further options, such as --rule-check.
 layout: $(VENV)/.layout ## the routed ASIC layout of complex-multiplier (10 min), or of a BLOCK=tensor-partial-trace; see docs/asic.md
-	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(or $(ARGS),--margins)
+	$(TMESH) layout "$(or $(BLOCK),complex-multiplier width=18)" $(ARGS)
 
 ##@ Install
 

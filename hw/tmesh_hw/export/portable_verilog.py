@@ -79,13 +79,18 @@ _ANONYMOUS = re.compile(r"(?P<path>\\\S+\.)register(?P<number>(?:[$\[]\S+)? )")
 _LOAD = re.compile(r"(\\\S+ ) <= [^\\\n]*(\\\S+ )")
 
 
+def check_name(name: str) -> None:
+    """Raise `InvalidInput` unless a module may have this name."""
+    if not _IDENTIFIER.fullmatch(name) or name in _KEYWORDS:
+        raise InvalidInput(f"name must be a Verilog identifier, not {name!r}")
+
+
 def portable_verilog(rtlil: str, top: str, name: str) -> str:
     """Convert RTLIL with top module `top` into one flat Verilog-2005 module called `name`.
 
     The text includes lint waivers for Verilator. Raises ``ValueError`` for an illegal module name.
     """
-    if not _IDENTIFIER.fullmatch(name) or name in _KEYWORDS:
-        raise InvalidInput(f"name must be a Verilog identifier, not {name!r}")
+    check_name(name)
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog {out}")
     text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')

@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.entry import Interrupted
+from tmesh.cli.options import Force
 from tmesh.support.text import escape_controls
 
 
@@ -31,13 +32,14 @@ def layout(
         Path | None, typer.Option(help="Folder for the files. Default: one in build/layout.")
     ] = None,
     margins: Annotated[
-        bool,
+        bool | None,
         typer.Option(
-            "--margins",
+            "--margins/--no-margins",
             help="Time the layout with IHP's clock uncertainty, derates and I/O delays, and "
-            "enforce its slew limit.",
+            "enforce its slew limit. That is the default in sg13g2.",
+            show_default=False,
         ),
-    ] = False,
+    ] = None,
     rule_check: Annotated[
         bool,
         typer.Option(
@@ -46,6 +48,8 @@ def layout(
             "KLayout.",
         ),
     ] = False,
+    name: Annotated[str, typer.Option(help="Name of the macro.")] = "tmesh",
+    force: Force = False,
 ) -> int:
     """Lay a block out as an ASIC with OpenROAD, and check its timing, its wires and its bits.
 
@@ -55,10 +59,10 @@ def layout(
     from tmesh_hw.asic.flow.job import LayoutJob
     from tmesh_hw.asic.flow.stages import lay_out
 
-    job = LayoutJob(" ".join(block.split()), process, until, mhz, margins, rule_check)
+    job = LayoutJob(" ".join(block.split()), process, until, mhz, margins, rule_check, name)
     folder = folder or job.name_folder()
     try:
-        report = lay_out(job, folder, lambda line: print(f"{line}\n", end="", flush=True))
+        report = lay_out(job, folder, lambda line: print(f"{line}\n", end="", flush=True), force)
     except KeyboardInterrupt:
         raise Interrupted("the finished stages are kept; the same command resumes") from None
     print(f"\n{report.format_markdown()}\nThe files are in {escape_controls(str(folder))}")

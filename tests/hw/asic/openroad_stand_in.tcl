@@ -106,7 +106,7 @@ answer write_sdf {
 
 # The cells lie in one column.
 answer write_def {
-  set lines {"DESIGN tmesh ;" "UNITS DISTANCE MICRONS 1000 ;" "DIEAREA ( 0 0 ) ( 10000 20000 ) ;"}
+  set lines [list "DESIGN $::top ;" "UNITS DISTANCE MICRONS 1000 ;" "DIEAREA ( 0 0 ) ( 10000 20000 ) ;"]
   lappend lines "COMPONENTS 0 ;"
   foreach {kind name pins} $::netlist {
     lappend lines "- $name $kind + PLACED ( 0 [incr y 3780] ) N ;"

@@ -73,14 +73,16 @@ def test_only_a_routed_layout_has_the_views_of_a_macro(folder):
     assert not views & {path.name for path in folder.iterdir()}
 
 
-def test_only_the_option_puts_the_margins_into_each_constrained_stage(folder):
+def test_the_default_puts_the_margins_into_each_constrained_stage(folder):
+    (folder / "calls.txt").unlink()
+    assert main(["layout", BLOCK, f"--folder={folder}", "--no-margins"]) == 0
     plain = (folder / "calls.txt").read_text()
     assert "uncertainty" not in plain
     assert "derate" not in plain
     assert "set_input_delay -clock outside 0.33333 " in plain
 
     (folder / "calls.txt").unlink()
-    assert main(["layout", BLOCK, f"--folder={folder}", "--margins", "--mhz=250"]) == 0
+    assert main(["layout", BLOCK, f"--folder={folder}", "--mhz=250"]) == 0
     stages = (folder / "calls.txt").read_text().split("read_liberty")
     constrained = [
         stage for stage in stages if "create_clock" in stage and "timing_model" not in stage
@@ -167,7 +169,7 @@ def test_no_repair_sees_a_clock_tree_without_its_wires(finished):
     [
         ("HOLD", "fast", "timing-fast", [], "hold at the fast corner: the slack is -20.0 ps"),
         ("SETUP", "-1", "timing-typical", ["--mhz=300"], "230.8 MHz, where 300 are asked for"),
-        ("SLEW", "slow", "timing-slow", ["--margins"], "slew at the slow corner: 2 pins exceed"),
+        ("SLEW", "slow", "timing-slow", [], "slew at the slow corner: 2 pins exceed"),
         ("UNCLOCKED", "3", "timing-fast", [], "clock: it reaches"),
         ("VIOLATIONS", "2", "detail", [], "the router's rules: 2 violations"),
         ("ANTENNAS", "1", "detail", [], "antennas: 1 violations"),

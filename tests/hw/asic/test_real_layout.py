@@ -19,7 +19,7 @@ pytestmark = [
 ]
 
 HERE = Path(__file__).parent
-COMMAND = "layout", BLOCK, "--margins"
+COMMAND = "layout", BLOCK
 
 
 @pytest.fixture(scope="module")

@@ -22,7 +22,7 @@ from tmesh_hw.asic.flow.rule_check import DECKS
 
 pytestmark = [pytest.mark.usefixtures("pdk"), pytest.mark.slow]
 
-OPTIONS = "layout", BLOCK, "--margins", "--rule-check"
+OPTIONS = "layout", BLOCK, "--rule-check", "--force"
 
 
 def install_stand_ins(root, monkeypatch, klayout="0.30.3"):
@@ -112,6 +112,36 @@ def test_a_mismatch_or_a_crash_is_no_pass(
     assert error in line
 
 
+def test_only_force_changes_a_signed_off_layout(folder, tmp_path, monkeypatch, capsys):
+    install_stand_ins(tmp_path, monkeypatch)
+    assert main([*OPTIONS, f"--folder={folder}"]) == 0
+    report = read_report(folder)
+    assert report["signed_off_mhz"] == int(
+        1000 / max(c["period"] for c in report["corners"].values())
+    )
+    command = ["layout", BLOCK, f"--folder={folder}"]
+    assert main([*command, "--rule-check"]) == 0
+
+    (folder / "place.done").unlink()
+    files = {path: path.read_bytes() for path in folder.iterdir() if path.is_file()}
+    for options in ["--rule-check"], ["--rule-check", "--mhz=200"], ["--until=global"], []:
+        assert main([*command, *options]) == 2
+        assert "its layout is signed off" in capsys.readouterr().err
+        assert {path: path.read_bytes() for path in files} == files
+
+
+def test_a_name_reaches_the_netlist_the_gds_and_the_checks(tmp_path, monkeypatch):
+    import klayout.db
+
+    install_stand_ins(tmp_path, monkeypatch)
+    assert main([*OPTIONS, f"--folder={tmp_path / 'named'}", "--name=product"]) == 0
+    assert read_report(tmp_path / "named")["is_signed_off"]
+    assert (tmp_path / "named/layout.v").read_text().startswith("module product ")
+    layout = klayout.db.Layout()
+    layout.read(str(tmp_path / "named/layout.gds"))
+    assert layout.top_cell().name == "product"
+
+
 def test_an_older_klayout_runs_the_drc_alone_and_signs_nothing_off(folder, tmp_path, monkeypatch):
     install_stand_ins(tmp_path, monkeypatch, klayout="0.30.0")
     assert main([*OPTIONS, f"--folder={folder}"]) == 0
@@ -143,7 +173,7 @@ def test_only_a_changed_gds_or_deck_repeats_a_check(folder, tmp_path, monkeypatc
 
 def test_no_findings_stay_beside_another_gds(folder, tmp_path, monkeypatch):
     install_stand_ins(tmp_path, monkeypatch)
-    assert main(["layout", BLOCK, "--margins", f"--folder={folder}"]) == 0
+    assert main(["layout", BLOCK, "--force", f"--folder={folder}"]) == 0
     assert (folder / "drc-main.lyrdb").exists()
     assert main(["layout", "complex-multiplier width=4", f"--folder={folder}"]) == 0
     assert not list(folder.glob("*.l*db"))

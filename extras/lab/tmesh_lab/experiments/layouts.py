@@ -15,10 +15,10 @@ from tmesh_lab.experiments.engine_speed import list_calls
 from tmesh_lab.experiments.workloads import time_call
 
 JOBS = (
-    LayoutJob("complex-multiplier width=18", "sg13g2", mhz=350),
-    LayoutJob("tensor-partial-trace", "sg13g2", mhz=300),
-    LayoutJob("tensor-step interval=16", "sg13g2", mhz=280),
-    LayoutJob("tensor-jacobi lanes=1", "sg13g2", "global", mhz=150),
+    LayoutJob("complex-multiplier width=18", "sg13g2", mhz=350, margins=False),
+    LayoutJob("tensor-partial-trace", "sg13g2", mhz=300, margins=False),
+    LayoutJob("tensor-step interval=16", "sg13g2", mhz=280, margins=False),
+    LayoutJob("tensor-jacobi lanes=1", "sg13g2", "global", mhz=150, margins=False),
     LayoutJob("tensor-step interval=16", "asap7", mhz=1800),
     LayoutJob("tensor-step", "asap7", "synthesis"),
     LayoutJob("tensor-step", "asap7", "global"),
@@ -27,9 +27,9 @@ JOBS = (
 
 #: The layouts of docs/asic.md, which IHP's checks judge.
 SIGNED_OFF_JOBS = (
-    LayoutJob("complex-multiplier width=18", mhz=300, margins=True, rule_check=True),
-    LayoutJob("tensor-partial-trace", mhz=280, margins=True, rule_check=True),
-    LayoutJob("tensor-step interval=16", mhz=250, margins=True, rule_check=True),
+    LayoutJob("complex-multiplier width=18", mhz=300, rule_check=True),
+    LayoutJob("tensor-partial-trace", mhz=280, rule_check=True),
+    LayoutJob("tensor-step interval=16", mhz=250, rule_check=True),
 )
 
 #: C is timed on each of these numbers of pairs, which fit different caches. The fastest counts.

@@ -39,10 +39,10 @@ _METAL_COLOURS = {2: "#4477aa", 3: "#ee6677", 4: "#228833", 5: "#ccbb44"}
 _DETAIL_ROWS = 8
 
 
-def write_gds(source: Path, target: Path, process: Process) -> None:
+def write_gds(source: Path, target: Path, process: Process, name: str = TOP) -> None:
     """Join the DEF file `source` and the shapes of the library's cells in the GDS file `target`."""
     layout = _read_def(source, process, has_shapes=True)
-    top = layout.cell(TOP)
+    top = layout.cell(name)
     for cell in map(layout.cell, top.called_cells()):
         if cell.is_empty():
             raise ToolError(f"{process.gds} has no shapes for {cell.name}")
@@ -51,19 +51,22 @@ def write_gds(source: Path, target: Path, process: Process) -> None:
     top.write(str(target), options)
 
 
-def draw_layout(source: Path, target: Path, process: Process, title: str, is_routed: bool) -> None:
+def draw_layout(
+    source: Path, target: Path, process: Process, title: str, is_routed: bool, name: str = TOP
+) -> None:
     """Draw the cells of the DEF file `source` by their unit, and the wires at its centre."""
     layout = _read_def(source, process, has_shapes=False)
+    top = layout.cell(name)
     figure = Figure(figsize=(11 if is_routed else 6, 6), layout="constrained")
     figure.suptitle(title)
     axes = figure.subplots(1, 1 + is_routed, squeeze=False)[0]
-    row_height = _draw_cells(axes[0], layout)
+    row_height = _draw_cells(axes[0], layout, top)
     if is_routed:
-        centre = layout.cell(TOP).dbbox().center()
+        centre = top.dbbox().center()
         half = _DETAIL_ROWS * row_height / 2
         window = klayout.db.DBox(centre, centre).enlarged(half, half)
         axes[0].add_patch(Rectangle((window.left, window.bottom), 2 * half, 2 * half, fill=False))
-        _draw_wires(axes[1], layout, window)
+        _draw_wires(axes[1], layout, top, window)
     for each in axes:
         each.set(aspect="equal", xlabel="µm", ylabel="µm")
     write(figure, target)
@@ -87,11 +90,11 @@ def _read_def(path: Path, process: Process, *, has_shapes: bool) -> Any:
     return layout
 
 
-def _draw_cells(axes: Axes, layout: Any) -> float:
+def _draw_cells(axes: Axes, layout: Any, top: Any) -> float:
     """Colour each cell like the nearest register, whose unit is known. Return a row's height."""
     outline = layout.layer(next(each for each in layout.layer_infos() if each.name == "OUTLINE"))
     boxes, units = [], []
-    for instance in layout.cell(TOP).each_inst():
+    for instance in top.each_inst():
         name = instance.property(_NAME)
         if name and not name.startswith("FILLER"):  # a via has no name
             box = instance.dbbox(outline)
@@ -104,18 +107,18 @@ def _draw_cells(axes: Axes, layout: Any) -> float:
     nearest_units = np.array(units)[is_register][nearest].tolist()
     colours = [_UNIT_STYLES[unit][1] for unit in nearest_units]
     axes.add_collection(PolyCollection(list(corners), facecolors=colours, linewidths=0))
-    die = layout.cell(TOP).dbbox()
+    die = top.dbbox()
     axes.set(xlim=(die.left, die.right), ylim=(die.bottom, die.top))
     _add_legend(axes, dict(style for unit, style in _UNIT_STYLES.items() if unit in nearest_units))
     return float(np.ptp(corners[0, :, 1]))
 
 
-def _draw_wires(axes: Axes, layout: Any, window: Any) -> None:
+def _draw_wires(axes: Axes, layout: Any, top: Any, window: Any) -> None:
     colours = {}
     for number, colour in _METAL_COLOURS.items():
         names = f"Metal{number}", f"M{number}"
         for info in (info for info in layout.layer_infos() if info.name in names):
-            shapes = layout.cell(TOP).begin_shapes_rec_touching(layout.layer(info), window)
+            shapes = top.begin_shapes_rec_touching(layout.layer(info), window)
             pieces = klayout.db.Region(shapes).merged().decompose_trapezoids_to_region()
             outlines = [
                 np.array([(point.x, point.y) for point in piece.each_point_hull()]) * layout.dbu

@@ -7,6 +7,8 @@ from pathlib import Path
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.asic.flow.processes import PROCESSES, Process
+from tmesh_hw.export import TOP
+from tmesh_hw.export.portable_verilog import check_name
 
 #: The stages after which a layout may end, each with its name in reports.
 ENDS = {"synthesis": "synthesised", "global": "globally routed", "detail": "routed"}
@@ -20,20 +22,25 @@ class LayoutJob:
     """The layout of a `block` of ``tmesh verilog``, in a `process`, up to the stage `until`.
 
     The typical corner must meet a clock of `mhz`. With None, the layout aims at the process's
-    default, and may miss that. With `margins`, all timing has the foundry's margins. With
-    `rule_check`, the foundry's rule decks judge the GDS.
+    default, and may miss that. With `margins`, all timing has the foundry's margins, which is the
+    default in a process with a foundry. With `rule_check`, the foundry's rule decks judge the GDS.
+    `name` is that of the macro.
     """
 
     block: str
     process: str = "sg13g2"
     until: str = "detail"
     mhz: float | None = None
-    margins: bool = False
+    margins: bool | None = None
     rule_check: bool = False
+    name: str = TOP
 
     def __post_init__(self) -> None:
         checks.choice("process", self.process, list(PROCESSES))
         checks.choice("until", self.until, list(ENDS))
+        check_name(self.name)
+        if self.margins is None:
+            object.__setattr__(self, "margins", bool(self.technology.gds))
         if self.mhz is not None and not _SLOWEST <= self.mhz <= _FASTEST:
             raise InvalidInput(
                 f"mhz must lie between {_SLOWEST} and {_FASTEST:,}, not {self.mhz:g}"
@@ -63,10 +70,12 @@ class LayoutJob:
         return 0.2 if self.margins else 0.1
 
     def name_folder(self, root: Path = Path("build/layout")) -> Path:
-        """Return the default folder, which differs by block, process, margins and last stage."""
+        """Return the default folder, which differs by block, process, margins, stage and name."""
         words = [*re.findall(r"\w+", self.block), self.process]
         if self.margins:
             words.append("margins")
         if self.until != "detail":
             words.append(self.until)
+        if self.name != TOP:
+            words.append(self.name)
         return root / "-".join(words)

@@ -47,9 +47,9 @@ class RuleViolation(NamedTuple):
     x: float
     y: float
 
-    def describe_place(self) -> str:
+    def describe_place(self, top: str = TOP) -> str:
         """Return the place, with its cell unless that is the whole block."""
-        within = "" if self.cell == TOP else f" within {self.cell}"
+        within = "" if self.cell == top else f" within {self.cell}"
         return f"({self.x:.2f}, {self.y:.2f}) µm{within}"
 
 
@@ -105,7 +105,7 @@ def read_decks(deck: Path) -> bytes:
     return b"".join(path.read_bytes() for path in paths if path.is_file())
 
 
-def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> None:
+def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"", top: str = TOP) -> None:
     """Run a `deck` on layout.gds in `folder`, and leave its log and its database there.
 
     The LVS compares the GDS with the `netlist`. Raises `ToolError` if the deck does not finish.
@@ -119,10 +119,10 @@ def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> Non
         schematic.write_bytes(netlist)
         gds = (folder / "layout.gds").resolve()
         if check == "lvs":
-            gds = flatten_passive_cells(gds, Path(private, gds.name))
+            gds = flatten_passive_cells(gds, Path(private, gds.name), top)
         variables = {
             "input": gds,
-            "topcell": TOP,
+            "topcell": top,
             "run_mode": "deep",
             "threads": 1,
             "report": database,
@@ -139,7 +139,7 @@ def run_check(check: str, deck: Path, folder: Path, netlist: bytes = b"") -> Non
         shutil.copyfile(database, folder / database.name)
 
 
-def flatten_passive_cells(source: Path, target: Path) -> Path:
+def flatten_passive_cells(source: Path, target: Path, name: str = TOP) -> Path:
     """Write and return `target`: the same geometry, with the vias and fillers in the top cell.
 
     The LVS drops each instance without a transistor from its nets, and searches a net's whole list
@@ -152,9 +152,9 @@ def flatten_passive_cells(source: Path, target: Path) -> Path:
         layout.read(str(source))
     except RuntimeError:
         raise ToolError(f"{source} is damaged: delete it, and run the command again") from None
-    top = layout.cell(TOP)
+    top = layout.cell(name)
     if top is None:
-        raise ToolError(f"{source} has no cell {TOP}: rename that cell only in a copy")
+        raise ToolError(f"{source} has no cell {name}: rename that cell only in a copy")
     for cell in layout.cells(_PASSIVE_CELLS):
         parents = list(cell.each_parent_inst())
         is_nested = any(parent.parent_cell_index() != top.cell_index() for parent in parents)

@@ -26,13 +26,13 @@ from tmesh.support.threads import count_threads, spread_jobs
 from tmesh_hw import catalogue
 from tmesh_hw.asic.flow import openroad, rule_check, synthesis
 from tmesh_hw.asic.flow.job import ENDS, LayoutJob
-from tmesh_hw.asic.flow.progress import StageRunner
+from tmesh_hw.asic.flow.progress import StageRunner, refuse_replacement
 from tmesh_hw.asic.flow.readers import read_figures
 from tmesh_hw.asic.flow.simulation import simulate_layout
 from tmesh_hw.asic.flow.summary import LayoutReport, read_report
 from tmesh_hw.asic.flow.traffic import draw_traffic
 from tmesh_hw.asic.library import read_cells
-from tmesh_hw.export import Packets
+from tmesh_hw.export import TOP, Packets
 from tmesh_hw.ip.block import wrap_in_packets
 
 #: The files that a user takes from a folder: those of a placed layout, of a routed one, and of the
@@ -43,12 +43,15 @@ _FINDINGS = "layout.cdl", *map(rule_check.name_database, rule_check.DECKS)
 _REPORTS = "report.md", "report.json"
 
 
-def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -> LayoutReport:
+def lay_out(
+    job: LayoutJob, folder: Path, show: Callable[[str], None] = print, force: bool = False
+) -> LayoutReport:
     """Run the stages of `job` that are not up to date in `folder`, and write and return its report.
 
     `show` gets the lines of progress. A failed check raises nothing: the report lists it. Raises
     `ToolError` without a program that the job needs, and `NotSupported` without the process's
-    files or KLayout's Python package.
+    files or KLayout's Python package. Without `force`, a job that would change a signed-off layout
+    raises `InvalidInput`.
     """
     block = catalogue.block(job.block)
     if hasattr(block, "has_result"):
@@ -64,13 +67,25 @@ def lay_out(job: LayoutJob, folder: Path, show: Callable[[str], None] = print) -
             lock_file(lock, timeout=0)
         except BlockingIOError:
             raise ToolError(f"{folder}: another layout is running in this folder") from None
-        for name in _REPORTS:
+        signed_off = None if force else _read_signed_off_job(folder)
+        if signed_off not in (None, job):
+            raise refuse_replacement(folder, "this job differs from it")
+        for name in () if signed_off else _REPORTS:
             (folder / name).unlink(missing_ok=True)
-        _Flow(job, wrap_in_packets(block), folder, show).run(tool, klayout)
+        _Flow(job, wrap_in_packets(block), folder, show, signed_off is not None).run(tool, klayout)
         report = read_report(job, folder, tool, klayout)
         write_text(folder / "report.json", report.format_json())
         write_text(folder / "report.md", report.format_markdown())
     return report
+
+
+def _read_signed_off_job(folder: Path) -> LayoutJob | None:
+    """Return the job whose report in `folder` signs it off, if there is one."""
+    try:
+        report = json.loads((folder / "report.json").read_bytes())
+        return LayoutJob(**report["job"]) if report["is_signed_off"] else None
+    except (FileNotFoundError, ValueError, KeyError):
+        return None
 
 
 def _find_rule_checker(job: LayoutJob, show: Callable[[str], None]) -> rule_check.Version:
@@ -95,14 +110,20 @@ class _Flow:
     """Runs the stages of one `job`. Each of OpenROAD's reads the database of the one before."""
 
     def __init__(
-        self, job: LayoutJob, packets: Packets, folder: Path, show: Callable[[str], None]
+        self,
+        job: LayoutJob,
+        packets: Packets,
+        folder: Path,
+        show: Callable[[str], None],
+        is_protected: bool,
     ) -> None:
         self._job = job
         self._process = job.technology
         self._packets = packets
         self._folder = folder
         self._show = show
-        self._stages = StageRunner(folder, show)
+        self._make_runner = functools.partial(StageRunner, folder, show, is_protected)
+        self._stages = self._make_runner()
         self._database = ""
 
     def run(self, tool: str, klayout: rule_check.Version | None) -> None:
@@ -172,11 +193,13 @@ class _Flow:
                 "cell_um2": sum(library[cell.kind].area for cell in netlist.cells.values()),
                 "registers": sum(cell.is_clocked for cell in netlist.cells.values()),
             }
-            write_text(self._folder / "synthesised.v", netlist.verilog)
+            verilog = netlist.verilog.replace(f"module {TOP} ", f"module {self._job.name} ", 1)
+            write_text(self._folder / "synthesised.v", verilog)
             write_text(self._folder / "synthesis.json", json.dumps(figures))
 
         code = _read_code("synthesis", "../mapping", "../netlist", "../../vendor/clock_gates")
-        inputs = repr((self._process.slow_cells, library_digest, version("pyosys"))) + code + rtlil
+        settings = self._job.name, self._process.slow_cells, library_digest, version("pyosys")
+        inputs = repr(settings) + code + rtlil
         self._stages.run("synthesis", inputs, ["synthesised.v", "synthesis.json"], work)
 
     def _place_and_route(self) -> str:
@@ -228,6 +251,7 @@ class _Flow:
         name = name or script
         process = self._process
         settings: dict[str, openroad.Setting] = {
+            "top": self._job.name,
             "corner": corner,
             "liberty": process.find_liberty(corner),
             "lefs": [process.find_file(pattern) for pattern in process.lefs],
@@ -276,10 +300,12 @@ class _Flow:
         def run_stage(check: str) -> None:
             deck = self._process.find_file(rule_check.DECKS[check])
             reference = netlist if check == "lvs" else b""
-            stages = StageRunner(self._folder, self._show)
+            stages = self._make_runner()
             stages.start_over(gds + reference + rule_check.read_decks(deck))
             outputs = rule_check.name_database(check), f"{check}.log"
-            work = functools.partial(rule_check.run_check, check, deck, self._folder, reference)
+            work = functools.partial(
+                rule_check.run_check, check, deck, self._folder, reference, self._job.name
+            )
             stages.run(check, repr(klayout), outputs, work)
 
         spread_jobs(run_stage, checks, count_threads())
@@ -296,6 +322,8 @@ class _Flow:
         source = self._folder / "layout.def"
         title = f"{self._job.block} in {self._process.title}, {ENDS[self._job.until]}"
         is_routed = self._job.until == "detail"
-        draw_layout(source, self._folder / "layout.png", self._process, title, is_routed)
+        draw_layout(
+            source, self._folder / "layout.png", self._process, title, is_routed, self._job.name
+        )
         if self._has_gds:
-            write_gds(source, self._folder / "layout.gds", self._process)
+            write_gds(source, self._folder / "layout.gds", self._process, self._job.name)

@@ -102,7 +102,12 @@ class LayoutReport:
     @property
     def is_signed_off(self) -> bool:
         """Whether the layout has IHP's margins, and has passed all checks of a block."""
-        return self.job.margins and _LVS not in self.omissions and not self.failures
+        return bool(self.job.margins) and _LVS not in self.omissions and not self.failures
+
+    @property
+    def signed_off_mhz(self) -> int | None:
+        """The clock that every corner meets, if the layout is signed off."""
+        return int(min(each.mhz for each in self.corners.values())) if self.is_signed_off else None
 
     @property
     def failures(self) -> list[str]:
@@ -115,6 +120,7 @@ class LayoutReport:
             "checks": [check._asdict() for check in self.checks],
             "violations": [violation._asdict() for violation in self.violations],
             "is_signed_off": self.is_signed_off,
+            "signed_off_mhz": self.signed_off_mhz,
         }
         return json.dumps(entries, indent=2) + "\n"
 
@@ -132,8 +138,7 @@ class LayoutReport:
         if not job.rule_check:
             yield _LIMITS[job.until]
         if self.is_signed_off:
-            slowest = min(corner.mhz for corner in self.corners.values())
-            yield f"**The block is signed off.** All corners work up to {int(slowest):,} MHz."
+            yield f"**Signed off at {self.signed_off_mhz:,} MHz.** All corners meet it."
         yield "\n| figure | value |\n|---|--:|"
         yield f"| cells | {self.cells:,} |"
         yield f"| registers among them | {self.registers:,} |"
@@ -154,15 +159,15 @@ class LayoutReport:
         for subject, reason in self.omissions.items():
             yield f"| {subject} | {reason} | not run |"
         if self.violations:
-            yield from _tabulate_violations(self.violations)
+            yield from _tabulate_violations(self.violations, job.name)
 
 
-def _tabulate_violations(violations: list[RuleViolation]) -> Iterator[str]:
+def _tabulate_violations(violations: list[RuleViolation], top: str) -> Iterator[str]:
     yield "\nreport.json lists each violation, and KLayout's marker browser opens drc-*.lyrdb."
     yield "\n| rule | meaning | violations | first places |\n|---|---|--:|---|"
     for rule, group in itertools.groupby(violations, lambda violation: violation.rule):
         members = list(group)
-        places = "; ".join(member.describe_place() for member in members[:_LISTED_PLACES])
+        places = "; ".join(member.describe_place(top) for member in members[:_LISTED_PLACES])
         yield f"| {rule} | {members[0].description} | {len(members):,} | {places} |"
 
 
@@ -228,7 +233,9 @@ def _add_rule_findings(report: LayoutReport, findings: RuleFindings) -> LayoutRe
     violations = findings.violations
     finding = f"{len(violations):,} violations in KLayout {findings.klayout}"
     if violations:
-        finding += f", such as {violations[0].rule} at {violations[0].describe_place()}"
+        finding += (
+            f", such as {violations[0].rule} at {violations[0].describe_place(report.job.name)}"
+        )
     omissions = dict(_DENSITY)
     if findings.matches_netlist is None:
         checks = [LayoutCheck(_DRC, finding, not violations)]

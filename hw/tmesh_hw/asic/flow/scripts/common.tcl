@@ -1,6 +1,7 @@
 # What all stages share. Each runs in its own process, with the cells of one corner.
 #
 # `tmesh layout` sets these variables, and then reads the script of the process:
+#   top               the name of the macro
 #   corner, liberty   the corner's name and its Liberty file
 #   lefs, rules       the LEF files, and the rules for extraction
 #   period            the clock's period, in the Liberty file's unit of time
@@ -58,7 +59,7 @@ proc read_netlist {} {
     read_lef $lef
   }
   read_verilog synthesised.v
-  link_design tmesh
+  link_design $::top
 }
 
 # A foundry's margins replace these two procedures.
