@@ -1,7 +1,8 @@
 """Programs that find frames with any release that has the present method.
 
 As a script, this solves the meshes of the given seeds, and prints a line of JSON for each. By
-program and agent, that has the backed frames as quaternions (w, x, y, z).
+program and agent, that has the backed frames as quaternions (w, x, y, z). Frames that no cycle
+checks count too, since 0.13.0 called them backed.
 """
 
 import contextlib
@@ -27,7 +28,7 @@ ARITHMETIC = 5
 def run_programs(mesh: SeededMesh) -> dict[str, BackedFrames]:
     """Run `fuse` and `find_frames`. Repeats reach `fuse` only in a file."""
     result = tmesh.find_frames(mesh.pairs, mesh.rotations, arithmetic=ARITHMETIC)
-    agents = np.flatnonzero(result.granted & result.backed).tolist()
+    agents = np.flatnonzero(result.granted & result.settled & (not result.ambiguous)).tolist()
     return {
         "fuse": call_command(mesh) if mesh.family == "repeated rows" else call_fuse(mesh),
         "find_frames": list_frames({agent: result.frames[agent] for agent in agents}),
@@ -43,7 +44,7 @@ def call_fuse(mesh: SeededMesh) -> BackedFrames:
     for (i, j), rotation in zip(mesh.pairs.tolist(), mesh.rotations, strict=True):
         links[i][j] = rotation
     fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links], arithmetic=ARITHMETIC)
-    return list_frames((fused.backed and fused.value) or {})
+    return list_frames((fused.verdict.backed and not fused.ambiguous and fused.value) or {})
 
 
 def call_command(mesh: SeededMesh) -> BackedFrames:
@@ -54,7 +55,7 @@ def call_command(mesh: SeededMesh) -> BackedFrames:
             if main(["fuse", "links.g2o", f"--arithmetic={ARITHMETIC}", "--json", "out.json"]):
                 return {}
         (result,) = json.loads(Path("out.json").read_bytes())["results"]
-    frames = (result["backed"] and result["value"]) or {}
+    frames = (result["settled"] and not result["ambiguous"] and result["value"]) or {}
     return {agent: frame for agent, frame in frames.items() if frame}
 
 

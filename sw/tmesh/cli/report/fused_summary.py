@@ -170,6 +170,8 @@ def _describe_backing(kind: str, record: Record) -> str:
         return "yes"
     if not record.get("settled", True):
         return "no: the frames had not settled when the refinement ended"
+    if record.get("unchecked") and not record["ambiguous"]:
+        return "no: over a third of the frames hang on single links, which no cycle checks"
     return f"no: {explain_unbacked(kind, record['ambiguous'], record['faults'])}"
 
 
