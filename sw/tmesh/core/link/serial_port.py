@@ -1,8 +1,11 @@
 """Transports, such as a serial port, that carry bytes between a computer and an FPGA board."""
 
 import contextlib
+import os
 import select
 import socket
+import sys
+import time
 from typing import Protocol
 
 import serial
@@ -15,8 +18,11 @@ from tmesh.support.locks import unlock_file
 #: Seconds that a read waits for the first byte.
 MOMENT = 0.02
 
-#: The most bytes of one read from a socket.
+#: The most bytes of one read.
 CHUNK = 1 << 16
+
+#: The most seconds that `poll` accepts.
+_LONGEST_POLL = 2e6
 
 #: The valid baud rates.
 RATES = range(1, 1 << 31)
@@ -49,6 +55,9 @@ class _SocketPort(protocol_socket.Serial):  # type: ignore[misc]  # pyserial has
             self._socket.close()
         self.is_open = False
 
+    def reset_input_buffer(self) -> None:
+        """Do nothing. A new connection has no stale bytes, and pyserial would call `select`."""
+
     def shut_down(self) -> None:
         super().close()
 
@@ -77,10 +86,13 @@ class SerialTransport:
         except (ValueError, OverflowError) as error:  # a scheme or a rate that pyserial lacks
             raise InvalidInput(f"serial port {path!r}: {error}") from None
         if self._is_socket:
-            # pyserial counts at most one waiting byte on a socket, so `read` does the waiting.
-            self._port.timeout = 0
             with socket.fromfd(self._port.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
                 copy.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # pyserial waits by `select`, which fails once a program has over 1,024 open files. Only
+        # Linux can `poll` a terminal.
+        is_terminal = type(self._port) is serial.Serial and sys.platform == "linux"
+        self._is_polled = hasattr(select, "poll") and (self._is_socket or is_terminal)
+        self._timeout = timeout
         # An FTDI bridge holds a short reply for 16 ms. Linux lowers that to 1 ms for this flag,
         # which needs no root. Other ports and systems refuse it, and work without it.
         with contextlib.suppress(AttributeError, NotImplementedError, ValueError):
@@ -88,15 +100,34 @@ class SerialTransport:
 
     def read(self) -> bytes:
         """Return the bytes that have arrived, waiting up to `MOMENT` seconds for the first."""
-        if self._is_socket:
-            select.select([self._port], [], [], MOMENT)
-            return bytes(self._port.read(CHUNK))
-        first = bytes(self._port.read(1))
-        return first + bytes(self._port.read(self._port.in_waiting)) if first else first
+        if not self._is_polled:
+            first = bytes(self._port.read(1))
+            return first + bytes(self._port.read(self._port.in_waiting)) if first else first
+        with contextlib.suppress(BlockingIOError):
+            if self._poll(select.POLLIN, MOMENT):
+                if data := os.read(self._port.fileno(), CHUNK):
+                    return data
+                raise serial.SerialException("the port is disconnected")
+        return b""
 
     def write(self, data: bytes) -> None:
         """Write `data` to the port."""
-        self._port.write(data)
+        if not self._is_polled:
+            self._port.write(data)
+            return
+        rest, deadline = memoryview(data), time.monotonic() + self._timeout
+        while rest:
+            if not self._poll(select.POLLOUT, deadline - time.monotonic()):
+                raise serial.SerialTimeoutException("Write timeout")
+            with contextlib.suppress(BlockingIOError):
+                rest = rest[os.write(self._port.fileno(), rest) :]
+
+    def _poll(self, event: int, seconds: float) -> bool:
+        if not self._port.is_open:
+            raise serial.PortNotOpenError
+        poller = select.poll()
+        poller.register(self._port.fileno(), event)
+        return seconds > 0 and bool(poller.poll(1000 * min(seconds, _LONGEST_POLL)))
 
     def close(self) -> None:
         """Close the port, and release its lock, which a forked process would otherwise keep."""
