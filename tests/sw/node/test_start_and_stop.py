@@ -101,6 +101,23 @@ def test_sigterm_ends_a_node_while_zenoh_connects(tmp_path: Path) -> None:
     assert "Traceback" not in output
 
 
+def test_sigterm_does_not_await_the_compiler(tmp_path: Path) -> None:
+    (folder,) = folders(tmp_path, 1, find_free_port())
+    program = (
+        "import sys, threading; from tmesh.cli import main; from tmesh.node import warm_up;"
+        "warm_up._compile_transactions = lambda: (print(flush=True), threading.Event().wait());"
+        "sys.exit(main())"
+    )
+    command = [sys.executable, "-c", program, "node", "start", folder]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as node:
+        try:
+            node.stdout.readline()
+            node.terminate()
+            assert node.wait(PATIENCE) == 0
+        finally:
+            node.kill()
+
+
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd is not installed")
 def test_systemd_accepts_the_unit(tmp_path: Path) -> None:
     unit = tmp_path / UNIT.name
