@@ -2,12 +2,14 @@
 
 import dataclasses
 import hashlib
+import os
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.tensor.commands import FRACTION
-from tmesh.support.files import write_text
+from tmesh.support.errors import InvalidInput
+from tmesh.support.files import named, write_text
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.ip.c_numbers import declare_formats, describe_member, group_numbers
@@ -85,15 +87,34 @@ class Design:
         return hashlib.sha256(self.verilog.encode()).hexdigest()[:32]
 
 
-def write(design: Design, folder: str | Path) -> list[Path]:
-    """Write the module and its companion files into `folder`. Return their paths, Verilog first."""
+def write(design: Design, folder: str | Path, force: bool = False) -> list[Path]:
+    """Write the module and its companion files into `folder`. Return their paths, Verilog first.
+
+    Without `force`, it raises `InvalidInput` if that would replace other files than an earlier
+    export, or an export whose Verilog was edited.
+    """
     design = dataclasses.replace(design, made_of=flatten_description(design.made_of))
-    paths = []
-    for suffix, describe in FILES.items():
-        if text := describe(design):
-            paths.append(Path(folder, f"{design.name}.{suffix}"))
-            write_text(paths[-1], text)
-    return paths
+    texts = {
+        Path(folder, f"{design.name}.{suffix}"): text
+        for suffix, describe in FILES.items()
+        if (text := describe(design))
+    }
+    taken = next(filter(os.path.isfile, texts), None)
+    if taken and not force and not _is_unedited(Path(folder, f"{design.name}.v")):
+        raise InvalidInput(
+            f"{taken}: it exists, and is not part of an unedited export; give another --name or "
+            "--folder, or --force"
+        )
+    for path, text in texts.items():
+        write_text(path, text)
+    return list(texts)
+
+
+def _is_unedited(path: Path) -> bool:
+    """Tell whether a file is exported Verilog that still has the digest in its third line."""
+    with named(path):
+        lines = path.read_bytes().replace(b"\r\n", b"\n").split(b"\n", 3) if path.is_file() else []
+    return len(lines) == 4 and lines[2][-32:] == hashlib.sha256(lines[3]).hexdigest()[:32].encode()
 
 
 def _verilog(design: Design) -> str:

@@ -3,6 +3,8 @@
 Bad input ends with one line and status 2, Ctrl-C with one line and status 130. Any other exception
 is a bug: its traceback goes to a file, one line asks for a report, and the status is 1. If standard
 output cannot be written, the command drops the text, finishes its work and writes its files.
+
+A command that prints JSON also prints each such line as an object with the key `error`.
 """
 
 import contextlib
@@ -12,7 +14,7 @@ import os
 import sys
 import tempfile
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -21,10 +23,13 @@ from tmesh.support.extras import explain_missing_module
 from tmesh.support.owners import find_owner
 from tmesh.support.plugins import blame_plugin, list_loaded_plugins
 from tmesh.support.progress import announce_compilation
-from tmesh.support.text import escape_controls
+from tmesh.support.text import escape_controls, format_json
 
 #: Exit statuses: bad input, a bug, Ctrl-C (128 + SIGINT) and a closed pipe (128 + SIGPIPE).
 BAD_INPUT, BUG, INTERRUPTED, CLOSED = 2, 1, 130, 141
+
+#: The exit status of a genuine result on which a script must not act, such as an abort.
+UNMET = 1
 
 #: The most characters of an error message, which may quote long input.
 LONGEST = 500
@@ -41,14 +46,29 @@ class Interrupted(Exception):
     """Raised after Ctrl-C, with a message that says which results were kept and how to resume."""
 
 
-def guarded(work: Callable[[], int | None]) -> int:
+class Unmet(Exception):
+    """Ends a command that has not got what its user wanted. Its JSON also has the `fields`."""
+
+    def __init__(self, message: str, fields: Mapping[str, Any] = {}, status: int = UNMET) -> None:
+        super().__init__(message)
+        self.fields = fields
+        self.status = status
+
+
+def guarded(work: Callable[[], int | None], as_json: bool = False) -> int:
     """Run a command and return its exit status. An error becomes one line on standard error."""
     output = _Output(sys.stdout)
     replaced, sys.stdout = sys.stdout, output  # a writer is enough
     _replace_unencodable(sys.stderr)
     try:
         with announce_compilation(_explain_wait):
-            status = _run_for_status(work)
+            try:
+                status = _run_for_status(work)
+            except Unmet as end:
+                status, line = end.status, _complain(str(end))
+                # Ctrl-C is the ordinary end of a stream of results.
+                if as_json and not (status == INTERRUPTED and output.is_used):
+                    print(format_json({"error": line, **end.fields}))
         output.flush()
     finally:
         sys.stdout = replaced
@@ -72,26 +92,26 @@ def _explain_wait() -> None:
 
 
 def _run_for_status(work: Callable[[], int | None]) -> int:
+    """Return the status of a command's `work`. Raises `Unmet` in place of any other exception."""
     try:
         return work() or 0
+    except Unmet:
+        raise
     except TMeshError as error:
-        _complain(str(error))
-        return BAD_INPUT
+        message, status = str(error), BAD_INPUT
     except Interrupted as interruption:
-        _complain(f"interrupted: {interruption}")
-        return INTERRUPTED
+        message, status = f"interrupted: {interruption}", INTERRUPTED
     except KeyboardInterrupt:
-        _complain("interrupted: nothing was written; the same command starts again")
-        return INTERRUPTED
+        message = "interrupted: nothing was written; the same command starts again"
+        status = INTERRUPTED
     except SystemExit as error:
-        if not (reason := blame_plugin(error)):
+        if not (blame := blame_plugin(error)):
             raise
-        _complain(reason)
-        return BAD_INPUT
+        message, status = blame, BAD_INPUT
     except Exception as error:
         reason = _find_outside_cause(error)
-        _complain(reason or _report_bug(error))
-        return BAD_INPUT if reason else BUG
+        message, status = (reason, BAD_INPUT) if reason else (_report_bug(error), BUG)
+    raise Unmet(message, status=status)
 
 
 def _find_outside_cause(error: Exception) -> str | None:
@@ -112,14 +132,14 @@ def _find_outside_cause(error: Exception) -> str | None:
     return None
 
 
-def _complain(message: str) -> None:
-    """Print a message as one line on standard error. Do nothing if there is no such stream."""
-    if sys.stderr is None:
-        return
+def _complain(message: str) -> str:
+    """Print a message as one line on standard error, if there is such a stream, and return it."""
     line = escape_controls(" ".join(filter(None, map(str.strip, message.splitlines()))))
     line = line if len(line) <= LONGEST else line[: LONGEST - 1] + "…"
-    with contextlib.suppress(OSError):
-        print(f"tmesh: {line}", file=sys.stderr)
+    if sys.stderr is not None:
+        with contextlib.suppress(OSError):
+            print(f"tmesh: {line}", file=sys.stderr)
+    return line
 
 
 def _report_bug(error: Exception) -> str:
@@ -151,12 +171,14 @@ class _Output:
 
     def __init__(self, stream: TextIO | None) -> None:
         self.error: OSError | None = None
+        self.is_used = False
         # A process may have been started without a standard output.
         self._stream = stream or io.StringIO()
         _replace_unencodable(self._stream)
 
     def write(self, text: str) -> int:
         """Write text, or drop it if the stream has failed."""
+        self.is_used |= bool(text)
         self._attempt(lambda: self._stream.write(text))
         return len(text)
 

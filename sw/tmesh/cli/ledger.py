@@ -13,7 +13,8 @@ from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
 from tmesh.cli.ledger_queries import Owner as Owner
 from tmesh.cli.ledger_queries import balance, coins, history, lookup, receipt, watch
 from tmesh.cli.node import Folder
-from tmesh.cli.options import AsJson, check_outputs
+from tmesh.cli.options import AsJson
+from tmesh.cli.outputs import check_proof_file
 from tmesh.cli.quick_command import QuickCommand
 from tmesh.support.errors import InvalidInput
 
@@ -58,7 +59,7 @@ def issue(
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
-    check_outputs(receipt)
+    check_proof_file("--receipt", receipt)
     with expect_commit(call_id := choose_id(call_id), as_json):
         order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).issue(order, to, call_id, timeout)
@@ -88,7 +89,7 @@ def pay(
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
-    check_outputs(receipt)
+    check_proof_file("--receipt", receipt)
     with expect_commit(call_id := choose_id(call_id), as_json):
         order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).pay(order, to, issuer, call_id, timeout)
@@ -117,7 +118,7 @@ def submit(
     from tmesh.node.client import Client
     from tmesh.node.ledger.plain import describe_receipt
 
-    check_outputs(receipt)
+    check_proof_file("--receipt", receipt)
     transfers = read_transfers(transfer)
     if receipt is not None and len(transfers) != 1:
         raise InvalidInput(f"--receipt: {transfer} has {len(transfers):,} transfers, and not one")

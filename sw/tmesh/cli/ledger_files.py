@@ -7,19 +7,24 @@ import typer
 
 from tmesh.cli.ledger_options import KEY_NAMES, NO_COMMIT
 from tmesh.cli.node import Folder
-from tmesh.cli.options import AsJson, check_outputs
-from tmesh.cli.outputs import check_files
+from tmesh.cli.options import AsJson, Force
+from tmesh.cli.outputs import LEDGER, check_files
 from tmesh.support.text import escape_controls, format_json
 
 
 def backup(
-    folder: Folder, file: Annotated[Path, typer.Argument(help="The file to write.")]
+    folder: Folder,
+    file: Annotated[Path, typer.Argument(help="The file to write.")],
+    force: Force = False,
 ) -> None:
-    """Copy a node's ledger into one file, also while the node runs."""
+    """Copy a node's ledger into one file, also while the node runs.
+
+    It refuses a damaged ledger, and replaces only an earlier backup of the same history.
+    """
     from tmesh.node.ledger.offline import back_up_ledger
 
-    check_outputs(file)
-    back_up_ledger(folder, file)
+    check_files({"the backup": file}, content=LEDGER)
+    back_up_ledger(folder, file, force)
 
 
 def sweep(
@@ -71,7 +76,7 @@ def merge(
 ) -> None:
     """Check the histories of several nodes against each other, offline.
 
-    The exit status is 1 if any transfer is pruned. --json lists all ids.
+    The exit status is 1 if a team is captured, or a transfer pruned. --json lists all ids.
     """
     from tmesh.cli.ledger_text import find_transfer, label_members, show_progress, summarise_history
     from tmesh.cli.node_text import read_swarm
@@ -92,5 +97,5 @@ def merge(
     print(format_json(history.to_dict()) if as_json else "\n".join(lines))
     if picture is not None:
         draw_history(history, picture, focus=focus)
-    if history.pruned:
+    if history.pruned or history.captured:
         raise typer.Exit(NO_COMMIT)

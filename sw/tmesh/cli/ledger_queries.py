@@ -1,25 +1,24 @@
 """The commands of `tmesh ledger` that ask a running node, and never pay."""
 
 import re
-import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Annotated, Any
 
 import typer
 
-from tmesh.cli.entry import is_output_lost
+from tmesh.cli.entry import Unmet, is_output_lost
 from tmesh.cli.ledger_options import (
     KEY_NAMES,
-    NO_COMMIT,
     ReceiptFile,
     expect_commit,
     report_commit,
 )
 from tmesh.cli.node import Folder
-from tmesh.cli.options import AsJson, check_outputs, print_warning
+from tmesh.cli.options import AsJson, print_warning
+from tmesh.cli.outputs import check_proof_file
 from tmesh.support.errors import InvalidInput
-from tmesh.support.text import escape_controls, format_json
+from tmesh.support.text import format_json
 
 Owner = Annotated[
     str | None,
@@ -130,12 +129,12 @@ def lookup(
     """
     from tmesh.node.ledger.requests import LedgerRequests
 
-    check_outputs(receipt)
+    check_proof_file("--receipt", receipt)
     with expect_commit(call_id, as_json):
         commit = LedgerRequests(folder).look_up(call_id)
     if commit is None:
         reason = f"no call of this node with the id {call_id} has paid, and none is in doubt"
-        raise _report_unknown(f"{reason}; for a transfer's id, use `tmesh ledger receipt`", as_json)
+        raise Unmet(f"{reason}; for a transfer's id, use `tmesh ledger receipt`", {"receipt": None})
     report_commit(commit, folder, receipt, as_json)
 
 
@@ -153,21 +152,14 @@ def receipt(
     """
     from tmesh.node.ledger.requests import LedgerRequests
 
-    check_outputs(receipt)
+    check_proof_file("--receipt", receipt)
     if not _TRANSFER_ID.fullmatch(transfer):
         advice = "for the --id of a call, use `tmesh ledger lookup`"
         raise InvalidInput(f"transfer: its id has 16 to 64 hexadecimal digits; {advice}")
     commit = LedgerRequests(folder).ask("ledger", {"receipt": {"id": transfer}})
     if commit["receipt"] is None:
-        raise _report_unknown(f"the node knows no commit of {transfer}", as_json)
+        raise Unmet(f"the node knows no commit of {transfer}", {"receipt": None})
     report_commit(commit, folder, receipt, as_json)
-
-
-def _report_unknown(reason: str, as_json: bool) -> typer.Exit:
-    print(escape_controls(f"tmesh: {reason}"), file=sys.stderr)
-    if as_json:
-        print(format_json({"receipt": None}))
-    return typer.Exit(NO_COMMIT)
 
 
 def _print_owned(

@@ -2,12 +2,13 @@
 
 import contextlib
 import sys
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tmesh.cli.entry import Interrupted, is_output_lost
+from tmesh.cli.entry import Interrupted, Unmet, is_output_lost
 from tmesh.cli.options import AsJson
 from tmesh.cli.sighting_options import SensorFields, Up, parse_view_options
 from tmesh.support.text import escape_controls, format_json
@@ -207,38 +208,50 @@ def decide(
     timeout: Timeout = None,
     as_json: AsJson = False,
 ) -> None:
-    """Open a decision with this node's evidence, and wait for the certificate."""
+    """Open a decision with this node's evidence, and wait for the certificate.
+
+    The exit status is 1 for an abort, for a result that is undecided, unbacked or without a value,
+    and if another transaction than this node's has won.
+    """
+    from tmesh.cli.demands import explain_loss
     from tmesh.cli.node_text import (
+        announce_delay,
         explain_delay,
         parse_slot_number,
         parse_words,
         print_notes,
         print_result,
     )
-    from tmesh.cli.options import check_outputs
+    from tmesh.cli.outputs import check_proof_file
     from tmesh.node.client import Client
     from tmesh.node.member_names import MemberNames
+    from tmesh.node.replies import describe_result
     from tmesh.support import checks
     from tmesh.support.files import replacing
 
-    check_outputs(certificate)
+    check_proof_file("--certificate", certificate)
     view = parse_view_options(sensor, up, position)
     names = MemberNames(folder)
     stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view, names)
     seconds = None if timeout is None else checks.positive("timeout", timeout)
+    wanted = parse_slot_number(number)
+    explain = partial(explain_delay, folder, resource, None if wanted == "next" else wanted)
     try:
-        result = Client(folder, seconds).decide(resource, stated, parse_slot_number(number))
+        with announce_delay(explain):
+            result = Client(folder, seconds).decide(resource, stated, wanted)
     except TimeoutError:
-        cause = escape_controls(explain_delay(folder, resource))
-        print(f"tmesh: no certificate after {seconds:g} s: {cause}", file=sys.stderr)
-        raise typer.Exit(TIMED_OUT) from None
+        raise Unmet(f"no certificate after {seconds:g} s: {explain()}", status=TIMED_OUT) from None
     if certificate is not None:
         with replacing(certificate) as new:
             new.write_bytes(result.encoded)
     if number == "next" and not as_json:
         print(f"note: this is number {result.slot.number}", file=sys.stderr)
     print_notes(result, own_frame=frames is not None or as_json)
-    print_result(result, as_json, own_frame=frames is not None, stated=stated)
+    reason = explain_loss(result, stated)
+    if not (reason and as_json):
+        print_result(result, as_json, own_frame=frames is not None, stated=stated)
+    if reason:
+        raise Unmet(f"the decision is final, but {reason}", describe_result(result))
 
 
 @node.command(context_settings=WITH_NUMBERS)
@@ -256,8 +269,12 @@ def track(
         Path | None, typer.Option(help="Append the certificates to this file, for `tmesh verify`.")
     ] = None,
     record_bytes: Annotated[
-        int, typer.Option(help="The most bytes of that file and its older part, FILE.1, together.")
-    ] = 64_000_000,
+        int | None,
+        typer.Option(
+            help="Delete the oldest ticks, so that this file and its older part, FILE.1, have at "
+            "most this many bytes together. By default, all ticks stay."
+        ),
+    ] = None,
     kind: Kind = "choice",
     tolerance: Tolerance = 8.0,
     frames: FramesFile = None,

@@ -1,6 +1,8 @@
 """Checking that a command's output files are writable, and overwrite nothing that is needed."""
 
+import contextlib
 import os
+import re
 from collections.abc import Container, Iterable, Mapping
 from pathlib import Path
 
@@ -15,11 +17,23 @@ _NODE_FILES = (
     *("seals/*/*", "successors/*/*"),
 )
 
+_PROOF = "a certificate or a receipt"
+LEDGER, SWARM_FILE = "a ledger or its backup", "a swarm file"
+
+#: The first bytes of the files that no command could make again, wherever they lie.
+_STARTS = {
+    _PROOF: re.compile(rb"[\x80-\x97](?:[\x60-\x77]|\x78.)tmesh ", re.DOTALL),
+    "a recording": re.compile(b"897818" + b"tmesh tick".hex().encode()),
+    LEDGER: re.compile(b"SQLite format 3\0"),
+    SWARM_FILE: re.compile(rb'{\s*"(?:faults|members)":'),
+}
+
 
 def check_files(
     outputs: Mapping[str, Path | None],
     inputs: Iterable[Path | None] = (),
     node_files: Container[str] = (),
+    content: str | None = None,
 ) -> None:
     """Check before a command starts that it can write its output files without doing harm.
 
@@ -28,6 +42,8 @@ def check_files(
 
     Reserved files in any node's folder, such as its secret key, also raise `InvalidInput`.
     `node_files` lists the reserved file names that this command may write, such as "swarm.json".
+    So does an existing certificate, recording, ledger or swarm file, unless that is the outputs'
+    `content`.
     """
     roles = {_identify_file(path): f"the input {path}" for path in inputs if path is not None}
     wanted = {option: path for option, path in outputs.items() if path is not None}
@@ -37,10 +53,33 @@ def check_files(
         role = roles.setdefault(_identify_file(path), option)
         if _is_node_file(path, node_files):
             role = "a file of a node"
+        if role == option and (present := _name_content(path)) not in (None, content):
+            role = present
         if role != option:
             raise InvalidInput(f"{option} '{path}' would replace {role}; use another name")
     for path in wanted.values():
         check_writable(path)
+
+
+def check_proof_file(option: str, path: Path | None) -> None:
+    """Check the file for a certificate or a receipt, which may replace only an earlier one."""
+    check_files({option: path}, content=_PROOF)
+    if path is not None and _read_start(path) and _name_content(path) != _PROOF:
+        raise InvalidInput(f"{option} '{path}' exists, and is not {_PROOF}; use another name")
+
+
+def _name_content(path: Path) -> str | None:
+    start = _read_start(path)
+    return next((name for name, pattern in _STARTS.items() if pattern.match(start)), None)
+
+
+def _read_start(path: Path) -> bytes:
+    """Return the first bytes of an ordinary file, and none for anything else."""
+    with contextlib.suppress(OSError):  # `check_writable` names the cause
+        if path.is_file():
+            with path.open("rb") as file:
+                return file.read(64)
+    return b""
 
 
 def _is_node_file(path: Path, allowed: Container[str]) -> bool:

@@ -1,29 +1,21 @@
 """Checks the file of a receipt for `tmesh verify`, and prints its transfer."""
 
-import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
-
-import typer
 
 from tmesh.cli.amounts import parse_amount
+from tmesh.cli.entry import Unmet
 from tmesh.cli.ledger_lines import KeyLabels, print_verdict
 from tmesh.cli.ledger_text import label_members
 from tmesh.cli.node_text import read_swarm
-from tmesh.cli.options import print_warning
 from tmesh.node.ledger.keys import HEX_KEY
 from tmesh.node.ledger.plain import describe_receipt, describe_transfer
 from tmesh.node.members import Swarm
 from tmesh.payments import Receipt
-from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
+from tmesh.payments.receipts import DEMAND, MAX_RECEIPT_BYTES, is_receipt
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import read_at_most
 from tmesh.support.settings import within
-from tmesh.support.text import escape_controls
-
-#: The exit status of a genuine receipt that misses a demand. A false one has status 2.
-_MISFIT = 1
 
 
 def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
@@ -56,6 +48,10 @@ def verify_receipt(
 
     `options` has the demands as they were typed, by the arguments of `Receipt.pays`.
     """
+    if options and (missing := [f"--{name}" for name in DEMAND if name not in options]):
+        raise InvalidInput(
+            f"a demand needs --to, --amount, --asset and --issuer together; add {' '.join(missing)}"
+        )
     receipt = read_receipt(path)
     swarm = read_swarm(swarm_file)
     demands = {name: _parse_demand(name, text, swarm) for name, text in (options or {}).items()}
@@ -66,13 +62,12 @@ def verify_receipt(
             f"{error}: it is false, or {swarm_file} is old or of another swarm"
         ) from None
     labels = label_members(swarm)
-    if misfits := _list_misfits(receipt, demands):
+    if demands and (misfits := receipt.list_misfits(demands)):
         missed = " and ".join(f"--{name}" for name in misfits)
-        facts = labels.format_transfer(describe_transfer(receipt.transfer))
-        line = f"tmesh: {path}: it is genuine, but does not fit {missed}: it has {facts}"
-        print(escape_controls(line), file=sys.stderr)
-        raise typer.Exit(_MISFIT)
-    _warn_of_weak_demands(demands)
+        transfer = describe_transfer(receipt.transfer)
+        facts = labels.format_transfer(transfer)
+        reason = f"{path}: it is genuine, but does not fit {missed}: it has {facts}"
+        raise Unmet(reason, {"missed": misfits, "transfer": transfer})
     print_receipt(receipt, labels, as_json)
     if not as_json:
         print(f"{receipt.signers.bit_count()} members signed it")
@@ -94,24 +89,6 @@ def _find_key(option: str, text: str, swarm: Swarm) -> bytes:
         f"--{option}: no member is called {text[:80]!r}; write an agent number or a HOST:PORT of "
         "the swarm file, or a public key's 64 digits"
     )
-
-
-def _list_misfits(receipt: Receipt, demands: Mapping[str, Any]) -> list[str]:
-    """Name each demand that a receipt misses, together with the earlier ones that it meets."""
-    met: dict[str, Any] = {}
-    for name, demand in demands.items():
-        if receipt.pays(**met, **{name: demand}):
-            met[name] = demand
-    return [name for name in demands if name not in met]
-
-
-def _warn_of_weak_demands(demands: Mapping[str, object]) -> None:
-    if not demands.keys() & {"amount", "asset"}:
-        return
-    if "to" not in demands:
-        print_warning("without --to, anybody's output counts, even the payer's change")
-    if "issuer" not in demands:
-        print_warning("without --issuer, a stranger's asset of the same name counts")
 
 
 def _undo_hex(data: bytes) -> bytes:

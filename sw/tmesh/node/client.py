@@ -28,7 +28,7 @@ from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.node.streams.client import ClientStream
-from tmesh.node.streams.recording import RECORD_BYTES, Recorder
+from tmesh.node.streams.recording import Recorder
 from tmesh.node.streams.ticks import check_max_age
 from tmesh.node.team_frames import TeamFrames
 from tmesh.support import checks
@@ -161,7 +161,7 @@ class Client:
         *,
         max_age: float | None = None,
         record: str | Path | None = None,
-        record_bytes: int = RECORD_BYTES,
+        record_bytes: int | None = None,
     ) -> ClientStream:
         """Start a stream, as `tmesh.Node.stream` does. It goes on across a change of members."""
         name = StreamName.of(resource, hertz)

@@ -131,6 +131,8 @@ class Home:
             path = folder / SECRET
             if path.exists():
                 raise FileError(f"{path}: this folder has a node")
+            for taken in filter(Path.exists, (folder / CARD, folder / SETTINGS)):
+                raise FileError(f"{taken}: a new node would replace it; use another folder")
             file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
             with os.fdopen(file, "w", encoding="ascii") as text:
                 text.write(secrets.token_hex(KEY_BYTES) + "\n")

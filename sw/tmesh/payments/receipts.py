@@ -3,8 +3,8 @@
 import dataclasses
 import functools
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
-from typing import Protocol, Self
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Protocol, Self
 
 import cbor2
 
@@ -31,6 +31,9 @@ NAMED_DOMAIN = "tmesh receipt 2"
 
 #: The most bytes of a receipt. Its votes take 64 for each signer.
 MAX_RECEIPT_BYTES = 1 << 20
+
+#: The parts of a demand on a receipt, which count only together.
+DEMAND = "to", "asset", "issuer", "amount"
 
 #: The fields of the old form. The named form adds the generation and the block's version.
 _FIELDS = 10
@@ -145,32 +148,38 @@ class Receipt:
         issuer: bytes | None = None,
         memo: str | None = None,
     ) -> bool:
-        """Tell whether the transfer meets all the given demands. Only `verify` checks the votes.
+        """Tell whether the transfer meets a payee's demand. Only `verify` checks the votes.
 
-        `to` and `issuer` are public keys. `amount` must equal the sum of one owner's outputs of one
-        asset. Texts are compared in Unicode's NFC. Raises `InvalidInput` for a bad argument.
+        `to` and `issuer` are public keys. `amount` must equal the sum of that owner's outputs of
+        that asset. Texts are compared in Unicode's NFC.
 
-        Always give `to`, since the payer's change is an output too. Always give `issuer`, since
-        anybody can issue an asset of any name.
+        Raises `InvalidInput` for a bad argument, or if any but `memo` is missing. The payer's
+        change is an output too, and anybody can issue an asset of any name.
         """
-        demands = {
-            "to": None if to is None else octets("to", to, KEY_BYTES),
-            "issuer": None if issuer is None else octets("issuer", issuer, KEY_BYTES),
-            "asset": None if asset is None else _read_text("asset", asset),
-            "amount": None if amount is None else checks.integer("amount", amount, 1),
-        }
-        given = {(name, demand) for name, demand in demands.items() if demand is not None}
-        stated_memo = _read_text("memo", self.transfer.memo)
-        if memo is not None and _read_text("memo", memo) != stated_memo:
-            return False
-        totals = Counter[tuple[bytes, bytes, str]]()
-        for output in self.transfer.outputs:
-            name = _read_text("asset", output.asset)
-            totals[output.owner, output.issuer, name] += output.amount
-        return not given or any(
-            given <= {("to", owner), ("issuer", key), ("asset", name), ("amount", total)}
-            for (owner, key, name), total in totals.items()
+        demand = {"to": to, "asset": asset, "issuer": issuer, "amount": amount, "memo": memo}
+        return not self.list_misfits(demand)
+
+    def list_misfits(self, demand: Mapping[str, Any]) -> list[str]:
+        """Name each argument of `pays` that fits no output which the earlier ones fit."""
+        if missing := [name for name in DEMAND if demand.get(name) is None]:
+            raise InvalidInput(f"{missing[0]}: a demand needs to, amount, asset and issuer")
+        wanted = (
+            octets("to", demand["to"], KEY_BYTES),
+            _read_text("asset", demand["asset"]),
+            octets("issuer", demand["issuer"], KEY_BYTES),
+            checks.integer("amount", demand["amount"], 1),
         )
+        totals = Counter[tuple[bytes, str, bytes]]()
+        for output in self.transfer.outputs:
+            totals[output.owner, _read_text("asset", output.asset), output.issuer] += output.amount
+        rows, misfits = [(*holding, total) for holding, total in totals.items()], []
+        for column, name in enumerate(DEMAND):
+            if fitting := [row for row in rows if row[column] == wanted[column]]:
+                rows = fitting
+            else:
+                misfits.append(name)
+        memo, stated = demand.get("memo"), _read_text("memo", self.transfer.memo)
+        return misfits if memo is None or _read_text("memo", memo) == stated else [*misfits, "memo"]
 
     def find_generation(self, swarm: HasGeneses) -> int:
         """Do the checks of `verify`, and return the index of the genesis whose members voted."""

@@ -32,7 +32,7 @@ def run_genesis(arguments, rules="", output=None):
     """Run the command, and return the fields of the file that it wrote."""
     Path("rules.toml").write_text(rules)
     output = output or ("next.json" if REPLACE in arguments else "swarm.json")
-    command = f"genesis {arguments} --output {output}" + " --rules rules.toml" * bool(rules)
+    command = f"genesis {arguments} --output {output} --force" + " --rules rules.toml" * bool(rules)
     result = CliRunner().invoke(app, command, catch_exceptions=False)
     assert result.exit_code == 0, result.output
     return json.loads(Path(output).read_text())
@@ -51,6 +51,22 @@ def store_swarm(**rules):
     cards = [Member.load(Path(name)) for name in FOUR.split()]
     Swarm.of(cards, rules=SectionRules(**rules)).save("swarm.json")
     return json.loads(Path("swarm.json").read_text())
+
+
+@pytest.mark.parametrize(
+    ("cards", "rules", "change", "witnesses"),
+    [
+        (FOUR, "", "--without robot4:7400", (2, 1)),
+        ("1.json 2.json 3.json", "", "4.json", (1, 2)),
+        (FOUR, "", "--faults 0", (2, 1)),
+        (FOUR, "beat = 0.2", "5.json", (2, 2)),
+        (FOUR, "witnesses = 1", "5.json", (1, 1)),
+        (FOUR, "witnesses = 3", "--without robot4:7400", (3, 3)),
+    ],
+)
+def test_only_the_default_of_witnesses_follows_f(cards, rules, change, witnesses):
+    swarms = run_genesis(cards, rules), run_genesis(f"{REPLACE} {change}")
+    assert tuple(swarm["sections"]["witnesses"] for swarm in swarms) == witnesses
 
 
 def test_rules_change_only_the_named_keys():
@@ -233,7 +249,7 @@ def test_a_leavers_card_only_supplies_its_name():
 def read_notes(arguments):
     """Run the command, and return its standard error."""
     output = "next.json" if REPLACE in arguments else "swarm.json"
-    command = f"genesis {arguments} --output {output}"
+    command = f"genesis --force {arguments} --output {output}"
     return CliRunner().invoke(app, command, catch_exceptions=False).stderr
 
 

@@ -1,6 +1,7 @@
 """`tmesh verify` and `Receipt.pays` tell a false receipt from a genuine one that does not fit."""
 
 import dataclasses
+import json
 import shutil
 
 import pytest
@@ -15,6 +16,9 @@ from tmesh.payments import Output
 
 COMPOSED = "caf\u00e9"
 DECOMPOSED = "cafe\u0301"
+
+#: A demand that the receipt meets. A later option overrides its part.
+WHOLE = "--to 1 --amount 30 --asset credit --issuer 0"
 
 
 @pytest.fixture(scope="module")
@@ -44,7 +48,7 @@ def verify(place, monkeypatch, capsys):
         assert main(["verify", *words.split()]) == status
         output = capsys.readouterr()
         if status:
-            assert output.out == ""
+            assert output.out == "" or "--json" in words
             assert output.err.count("\n") == 1
         return output
 
@@ -63,15 +67,16 @@ def test_a_receipt_meets_demands_by_number_address_or_key(verify):
 @pytest.mark.parametrize(
     ("demands", "missed"),
     [
-        ("--to 2 --asset credit", "--to"),
-        ("--to 1 --amount 70", "--amount"),
-        ("--amount 100 --json", "--amount"),
-        ("--to 1 --amount 30 --asset gold", "--asset"),
-        ("--to 1 --amount 30 --issuer 2 --memo=", "--issuer and --memo"),
+        ("--to 2", "--to"),
+        ("--amount 70", "--amount"),
+        ("--asset gold", "--asset"),
+        ("--issuer 2 --memo=", "--issuer and --memo"),
     ],
 )
 def test_a_genuine_receipt_that_does_not_fit_has_status_1(verify, demands, missed):
-    error = verify(f"paid {demands}", 1).err
+    error = verify(f"paid {WHOLE} {demands}", 1).err
+    fields = json.loads(verify(f"paid {WHOLE} {demands} --json", 1).out)
+    assert [f"--{name}" for name in fields["missed"]] == missed.split(" and ")
     assert f"it is genuine, but does not fit {missed}: " in error
     assert "30 credit of agent 0 to agent 1" in error
 
@@ -87,16 +92,24 @@ def test_a_genuine_receipt_that_does_not_fit_has_status_1(verify, demands, misse
         ("paid --amount -30", "positive whole number"),
         ("swarm.json --memo=", "no receipt"),
         ("paid --to 1 --keys simulated:3:0", "each demand needs the swarm file"),
-        ("paid --to 1 --commits x", "--to is for a receipt"),
+        ("paid --to 1 --commits x", "--amount is for a receipt"),
     ],
 )
 def test_a_false_receipt_and_a_bad_demand_have_status_2(verify, words, reason):
-    assert reason in verify(words, 2).err
+    assert reason in verify(f"{WHOLE} {words}", 2).err
 
 
-def test_a_demand_that_a_stranger_could_meet_gets_a_warning(verify):
-    assert "without --issuer" in verify("paid --to 1 --amount 30", 0).err
-    assert "without --to" in verify("paid --issuer 0 --asset credit", 0).err
+@pytest.mark.parametrize(
+    ("demands", "missing"),
+    [
+        ("--to 1 --amount 30 --asset credit", "--issuer"),
+        ("--amount 70 --asset credit --issuer 0", "--to"),
+        ("--to 1", "--asset --issuer --amount"),
+        ("--memo=", "--to --asset --issuer --amount"),
+    ],
+)
+def test_a_demand_must_be_whole(verify, demands, missing):
+    assert verify(f"paid {demands}", 2).err.endswith(f"add {missing}\n")
 
 
 def test_the_demands_hold_for_one_owner_and_one_asset_together():
@@ -104,11 +117,12 @@ def test_the_demands_hold_for_one_owner_and_one_asset_together():
     outputs += [Output(ALICE, "credit", 7, BOB), Output(ISSUER, DECOMPOSED, 2, ALICE)]
     bench = Bench()
     receipt = bench.judge(bench.sign([], outputs, [ISSUER, ALICE]))[0].receipt
-    assert receipt.pays(to=BOB, amount=30, asset="credit", issuer=ISSUER, memo="")
-    assert receipt.pays(to=ALICE, amount=2, asset=COMPOSED)
-    assert not any(receipt.pays(to=BOB, amount=amount) for amount in (5, 10, 35, 37))
-    assert not receipt.pays(to=BOB, amount=7, issuer=ISSUER)
-    assert not receipt.pays(to=BOB, asset=COMPOSED)
-    for bad in ({"to": 1}, {"issuer": b"short"}, {"amount": "30"}, {"amount": True}, {"memo": 7}):
-        with pytest.raises(InvalidInput, match=next(iter(bad))):
-            receipt.pays(**bad)
+    whole = {"to": BOB, "amount": 30, "asset": "credit", "issuer": ISSUER}
+    assert receipt.pays(**whole, memo="")
+    assert receipt.pays(to=ALICE, amount=2, asset=COMPOSED, issuer=ISSUER)
+    assert not any(receipt.pays(**whole | {"amount": amount}) for amount in (5, 7, 10, 35, 37))
+    assert not receipt.pays(**whole | {"asset": COMPOSED, "amount": 2})
+    bad = [{"to": 1}, {"issuer": b"short"}, {"amount": "30"}, {"amount": True}, {"memo": 7}]
+    for change in [*bad, *({name: None} for name in whole)]:
+        with pytest.raises(InvalidInput, match=next(iter(change))):
+            receipt.pays(**whole | change)

@@ -19,7 +19,6 @@ from tmesh.payments.receipts import is_receipt
 from tmesh.payments.store import BlockChanges, DamagedState, LogId, SlotCounts
 from tmesh.payments.transfers import Output, Transfer
 from tmesh.support.errors import FileError, InvalidInput, UnknownVersion
-from tmesh.support.files import replacing
 
 _NUMBER_BYTES = 4
 
@@ -77,16 +76,31 @@ class LedgerFile(WalletTables):
         self._write_rows(schema.NODE, [(0, self.owner, starts)], "REPLACE")
         return starts
 
-    def save_copy(self, target: Path) -> None:
-        """Write the file's committed state into one new file, which needs no `-wal` beside it."""
-        with replacing(target) as new:
-            new.touch(0o600)
-            try:
-                with contextlib.closing(sqlite3.connect(new)) as copy:
-                    self._file.backup(copy)
-                    copy.execute("PRAGMA journal_mode = DELETE")
-            except sqlite3.Error as error:
-                raise FileError(f"{target}: {error}") from None
+    def save_copy(self, new: Path, target: Path) -> None:
+        """Check each row, and copy the file into `new`, which needs no `-wal` beside it.
+
+        Errors of the copy name the `target`, which `new` will replace.
+        """
+        for _ in self.scrub() if self._has_checksums else ():
+            pass
+        new.touch(0o600)
+        try:
+            with contextlib.closing(sqlite3.connect(new)) as copy:
+                self._file.backup(copy)
+                copy.execute("PRAGMA journal_mode = DELETE")
+        except sqlite3.Error as error:
+            raise FileError(f"{target}: {error}") from None
+
+    def continues(self, earlier: "LedgerFile") -> bool:
+        """Tell whether an `earlier` file is the same node's, and this one has all its blocks."""
+        owner = "SELECT owner FROM node"
+        keys = "SELECT key FROM items WHERE log = ?"
+        return list(self._query(owner)) == list(earlier._query(owner)) and all(
+            self.has_item(log, key)
+            for log, log_id in earlier._log_ids.items()
+            if log.has_blocks
+            for (key,) in earlier._query(keys, log_id)
+        )
 
     # Logs
 
@@ -130,11 +144,12 @@ class LedgerFile(WalletTables):
     def complete_id(self, start: bytes) -> list[bytes]:
         """List up to two ids of known commits that begin with the bytes `start`."""
         query = (
-            "SELECT id FROM commits WHERE id BETWEEN ?1 AND ?2 UNION "
-            "SELECT key FROM items WHERE key BETWEEN ?1 AND ?2 AND length(key) = ?3 LIMIT 2"
+            "SELECT id FROM commits WHERE id BETWEEN ? AND ? UNION "
+            "SELECT key FROM items WHERE key BETWEEN ? AND ? AND length(key) = ? LIMIT 2"
         )
         end = start.ljust(DIGEST_BYTES, b"\xff")
-        return [transfer_id for (transfer_id,) in self._query(query, start, end, DIGEST_BYTES)]
+        rows = self._query(query, start, end, start, end, DIGEST_BYTES)
+        return [transfer_id for (transfer_id,) in rows]
 
     def list_certificates(self) -> list[bytes]:
         """List all stored certificates unchecked, for a reader that verifies their signatures."""

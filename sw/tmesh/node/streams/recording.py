@@ -1,6 +1,7 @@
 """Recordings: files with a tick's certificate on each line, in hexadecimal."""
 
 import io
+import math
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -11,8 +12,8 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import check_writable, named
 
-#: The default bound on a recording's two files together, and the least one, in bytes.
-RECORD_BYTES, MIN_RECORD_BYTES = 64_000_000, 10_000
+#: The least bound on a recording's two files together.
+MIN_RECORD_BYTES = 10_000
 
 #: The first bytes of each encoded certificate of a tick: an array of nine, and its tag.
 _START = b"\x89\x78\x18" + TICK_CERTIFICATE.encode()
@@ -21,14 +22,16 @@ _START = b"\x89\x78\x18" + TICK_CERTIFICATE.encode()
 class Recorder:
     """Appends certificates to the file `path`, which keeps its earlier lines.
 
-    At half of `max_bytes`, the file replaces the one with the further suffix `.1`, and a new one
-    begins. Raises `InvalidInput` if either file holds anything else, and `FileError` if it cannot
-    be written.
+    Without `max_bytes`, all certificates stay. Otherwise, at half of that size, the file replaces
+    the one with the further suffix `.1`, and a new one begins. Raises `InvalidInput` if either file
+    holds anything else, and `FileError` if it cannot be written.
     """
 
-    def __init__(self, path: str | Path, max_bytes: int = RECORD_BYTES) -> None:
+    def __init__(self, path: str | Path, max_bytes: int | None = None) -> None:
         self._path, self._older = Path(path), Path(f"{path}.1")
-        self._limit = checks.integer("record_bytes", max_bytes, MIN_RECORD_BYTES) // 2
+        self._limit = math.inf
+        if max_bytes is not None:
+            self._limit = checks.integer("record_bytes", max_bytes, MIN_RECORD_BYTES) // 2
         check_writable(self._path)
         for existing in filter(Path.exists, (self._path, self._older)):
             if not existing.is_file() or not _START.hex().encode().startswith(_read_head(existing)):

@@ -27,6 +27,16 @@ def test_a_file_fills_exactly_half_of_the_bound_before_it_becomes_the_older_part
     assert read_numbers(path) == [124, 125, 126]
 
 
+def test_a_recording_without_a_bound_is_never_cut(tmp_path):
+    with (path := tmp_path / "ticks").open("wb") as file:
+        file.write(LINE)
+        file.seek(1 << 27)
+        file.write(b"\n")
+    Recorder(path).add(make_certificate(100))
+    assert list(tmp_path.iterdir()) == [path]
+    assert path.stat().st_size == (1 << 27) + 1 + len(LINE)
+
+
 def test_a_bound_must_hold_two_certificates(tmp_path):
     with pytest.raises(InvalidInput, match="record_bytes"):
         Recorder(tmp_path / "ticks", 9999)
