@@ -1,8 +1,7 @@
 # `make help` lists the targets. Each sets up what it needs; the only prerequisites are
-# a Python from OLDEST to NEWEST, make, g++ and perl.
-PYTHON ?= python3
-OLDEST := 3.11
-NEWEST := 3.14
+# the Python of .python-version, make, g++ and perl.
+VERSION := $(shell cat .python-version)
+PYTHON ?= python$(VERSION)
 VENV := .venv
 BIN := $(VENV)/bin
 # The virtual environment must be active for Verilator, which calls `python`. Bytecode is kept even
@@ -80,12 +79,12 @@ HAS_PIP = $(shell $(PYTHON) -c 'import pip; print(1 if tuple(map(int, pip.__vers
 # variables would break the build of PYNQ's package.
 install = unset BOARD PYNQ_JUPYTER_NOTEBOOKS; $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
 
-$(VENV)/.uv: requirements/uv.lock
-	@$(PYTHON) -c 'import sys; a, b = (tuple(map(int, v.split("."))) for v in sys.argv[1:]); sys.exit(not a <= sys.version_info[:2] <= b)' $(OLDEST) $(NEWEST) \
-	  || { echo "tmesh: the hardware's tools need Python $(OLDEST) to $(NEWEST), which $(PYTHON) is not; set PYTHON=/path/to/python$(NEWEST)"; exit 2; }
+$(VENV)/.uv: requirements/uv.lock .python-version
+	@$(PYTHON) -V 2>/dev/null | grep -q '^Python $(VERSION)\.' \
+	  || { echo "tmesh: the hardware's tools need Python $(VERSION), which $(PYTHON) is not; install it, or set PYTHON=/path/to/python$(VERSION)"; exit 2; }
 	@for tool in g++ perl; do command -v $$tool >/dev/null \
 	  || { echo "tmesh: $$tool not found; install it (Debian: apt-get install g++ perl)"; exit 2; }; done
-	@$(PYTHON) -m venv $(if $(HAS_PIP),--without-pip) $(VENV) \
+	@$(PYTHON) -m venv --clear $(if $(HAS_PIP),--without-pip) $(VENV) \
 	  || { echo "tmesh: $(PYTHON) cannot make a virtual environment (Debian: apt-get install python3-venv)"; exit 2; }
 	$(call step,installing uv and pip,$(if $(HAS_PIP),$(OUTER_PIP),$(BIN)/python -m pip) $(PIP_INSTALL) --no-compile --require-hashes -r $<)
 	@touch $@
@@ -126,18 +125,17 @@ synthesis: setup fpga ## synthesise ulx3s-25f-tensor and ulx3s-25f-trail without
 
 check: lint test docs slow ## lint, test, docs and slow
 
-COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version $(OLDEST) --generate-hashes \
-  --no-emit-index-url --no-emit-find-links --no-header --no-annotate
+COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version $(VERSION) --generate-hashes \
+  --no-emit-index-url --no-emit-find-links --no-header --no-annotate $(ARGS)
 # Every other package of `make test` needs wheels, since its source may need tools that users lack.
 FROM_SOURCE := cobs,liteiclink
-lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml
+lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml; ARGS=--upgrade takes the latest
 	printf 'pip\nuv\n' | $(COMPILE) - -o requirements/uv.lock
 	$(COMPILE) pyproject.toml --extra dev -o requirements/dev.lock
 	for extra in run $(filter-out dev,$(EXTRAS)); do \
 	  $(COMPILE) pyproject.toml --extra $$extra -c requirements/dev.lock -o requirements/$$extra.lock || exit; done
-	for minor in $$(seq $(OLDEST:3.%=%) $(NEWEST:3.%=%)); do \
-	  $(BIN)/uv pip install --quiet --dry-run --reinstall --python $(BIN)/python --python-version 3.$$minor \
-	    --only-binary :all: --no-binary $(FROM_SOURCE) -r requirements/dev.lock || exit; done
+	$(BIN)/uv pip install --quiet --dry-run --reinstall --python $(BIN)/python \
+	  --only-binary :all: --no-binary $(FROM_SOURCE) -r requirements/dev.lock
 
 ##@ Check further, outside CI
 
@@ -170,7 +168,7 @@ SWARMS ?= 1000
 perturbations: setup ## SWARMS swarms whose nodes are killed, cut off, copied and out of disk
 	$(RUN) $(BIN)/python -m tests.sw.node.perturbations $(SWARMS)
 
-arm: setup ## the digests of all kinds on an emulated Raspberry Pi 4 (needs Debian's qemu-user)
+arm: setup ## the digests of all kinds on an emulated Raspberry Pi 4 (needs micromamba and qemu-user)
 	$(RUN) $(BIN)/python -m tests.aarch64
 
 LOWEST := build/lowest

@@ -61,11 +61,16 @@ def _receive_signals() -> None:
 
 @pytest.fixture(scope="session")
 def pdk() -> None:
-    """Skip a test without the files of the ASIC process, or without the placer."""
-    pytest.importorskip("coloquinte", reason="coloquinte has no wheels beyond Python 3.12")
+    """Skip a test without the files of the ASIC process."""
     folder = os.environ.get("PDK_ROOT", "")
     if not (folder and Path(folder, "ihp-sg13g2").exists()):
         pytest.skip("PDK_ROOT names no checkout of IHP-Open-PDK")
+
+
+@pytest.fixture(scope="session")
+def placer(pdk: None) -> None:
+    """Skip a test without those files, or without the placer."""
+    pytest.importorskip("coloquinte", reason="coloquinte has no wheels beyond Python 3.12")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -76,8 +81,8 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 def pytest_collection_finish() -> None:
     """Hide the modules and the tests from the garbage collector, whose scan would take a second."""
-    # At its first use, Hypothesis warns unless the collector sees the owner of its generator. From
-    # Python 3.14 on, that owner would be hidden too.
+    # At its first use, Hypothesis warns unless the collector sees the owner of its generator,
+    # which would be hidden too.
     settings(max_examples=1)(given(strategies.none())(lambda _: None))()
     gc.freeze()
 

@@ -1,6 +1,6 @@
 """`make arm`: checks that an emulated ARM processor computes the same digests as this one.
 
-It needs Debian's apt, and the package qemu-user. It unpacks an
+It needs the programs qemu-aarch64 and micromamba. It unpacks conda-forge's
 arm64 Python and its wheels in build/aarch64, without root. With `--kernel`, it checks only RELAX
 and the matrix operations. With `--block`, it checks only a full block of the ledger.
 """
@@ -16,6 +16,7 @@ import platform
 import shutil
 import subprocess
 import sys
+import sysconfig
 from importlib.metadata import version
 from pathlib import Path
 
@@ -36,6 +37,7 @@ from tmesh_robots.units import find_units, open_golden_poses
 
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "aarch64"
+PREFIX = BUILD / "python"
 
 #: The packages that a collapse imports. The emulated side gets the versions of this side.
 PACKAGES = ("numpy", "scipy", "numba", "llvmlite", "cbor2", "cobs", "pyserial")
@@ -46,27 +48,16 @@ EMULATOR = ("qemu-aarch64", "-cpu", "cortex-a72")
 
 def emulate_python(*arguments: object) -> list[str]:
     """Return the command that runs the arm64 Python."""
-    system = BUILD / "system"
-    return list(map(str, [*EMULATOR, "-L", system, system / "usr/bin/python3", *arguments]))
+    libraries = PREFIX / "aarch64-conda-linux-gnu/sysroot"
+    return list(map(str, [*EMULATOR, "-L", libraries, PREFIX / "bin/python3", *arguments]))
 
 
 def install_python() -> None:
-    """Download Python for arm64 with all that it depends on, and unpack it in BUILD/system."""
-    apt = BUILD / "apt"
-    for folder in ("lists/partial", "archives/partial"):
-        (apt / folder).mkdir(parents=True, exist_ok=True)
-    (apt / "status").touch()
-    options = [
-        *(f"-oAPT::{key}=arm64" for key in ("Architecture", "Architectures")),
-        *(f"-oDir::{key}={apt}" for key in ("State", "Cache")),
-        f"-oDir::State::status={apt / 'status'}",
-        "-oDebug::NoLocking=true",
-    ]
-    download = ["install", "--download-only", "--no-install-recommends", "python3", "libstdc++6"]
-    for command in (["update"], download):
-        subprocess.run(["apt-get", "-qq", *options, *command], check=True)
-    for package in sorted(apt.glob("archives/*.deb")):
-        subprocess.run(["dpkg", "-x", package, BUILD / "system"], check=True)
+    """Download this side's version of Python for arm64, with a C library, into `PREFIX`."""
+    options = ["--quiet", "--yes", "--platform=linux-aarch64", "--override-channels"]
+    packages = [f"python={sysconfig.get_python_version()}", "libstdcxx", "sysroot_linux-aarch64"]
+    command = ["micromamba", "create", *options, "--channel=conda-forge", f"--prefix={PREFIX}"]
+    subprocess.run([*command, *packages], check=True)
 
 
 def install_wheels() -> None:
@@ -273,9 +264,9 @@ def encode_inputs(options: list[str]) -> dict:
 
 def compare_processors(options: list[str]) -> int:
     """Print each digest with its verdict, and return the exit status."""
-    if missing := [tool for tool in (EMULATOR[0], "apt-get") if not shutil.which(tool)]:
-        sys.exit(f"tmesh: {missing[0]} not found; it takes Debian with the package qemu-user")
-    if not (BUILD / "system").exists():
+    if missing := [tool for tool in (EMULATOR[0], "micromamba") if not shutil.which(tool)]:
+        sys.exit(f"tmesh: {missing[0]} not found; it takes micromamba and Debian's qemu-user")
+    if not PREFIX.exists():
         install_python()
     install_wheels()
     inputs = encode_inputs(options)

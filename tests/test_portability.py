@@ -19,7 +19,7 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["
 GROUPS = {"": PROJECT["dependencies"], **PROJECT["optional-dependencies"]}
 SOURCES = list(MODULES.values())
 
-#: Names of the standard library that Python 3.11 lacks on macOS.
+#: Names of the standard library that Python lacks on macOS.
 LINUX_ONLY = re.compile(
     r"sched_[gs]et\w+|waitid|fdatasync|pipe2|posix_fa\w+|epoll|eventfd|memfd_create|pidfd_\w+"
     r"|prlimit|sigtimedwait|sigwaitinfo|[gs]etxattr|O_(TMPFILE|PATH|DIRECT|NOATIME)|CLOCK_BOOTTIME"
@@ -29,8 +29,7 @@ LINUX_ONLY = re.compile(
 #: The most positional arguments that Python 3.15 takes without an error or a warning.
 MAX_POSITIONAL = {"sqlite3.connect": 1, "re.split": 2, "re.sub": 3, "re.subn": 3}
 
-MAKEFILE = (ROOT / "Makefile").read_text(encoding="utf-8")
-OLDEST, NEWEST = re.findall(r"^(?:OLDEST|NEWEST) := (\S+)", MAKEFILE, re.MULTILINE)
+VERSION = (ROOT / ".python-version").read_text(encoding="utf-8").strip()
 
 
 def test_no_call_gives_by_position_what_newer_pythons_take_by_keyword():
@@ -47,15 +46,15 @@ def test_no_call_gives_by_position_what_newer_pythons_take_by_keyword():
 
 
 def test_the_pages_admit_the_pythons_that_make_admits():
-    assert PROJECT["requires-python"] == f">={OLDEST}"
+    assert PROJECT["requires-python"] == f">={VERSION}"
     for page in "README.md", "docs/tutorial.md":
-        assert f"Python {OLDEST} to {NEWEST}," in (ROOT / page).read_text(encoding="utf-8"), page
+        assert f"Python {VERSION}," in (ROOT / page).read_text(encoding="utf-8"), page
 
 
-@pytest.mark.parametrize("limit", ["OLDEST=3.99", "NEWEST=3.9"])
+@pytest.mark.parametrize("limit", ["VERSION=3.1", "PYTHON=missing"])
 def test_make_refuses_another_python_before_it_installs_anything(limit, tmp_path):
     folder = tmp_path / "venv"
-    command = ["make", "-s", "setup", limit, f"PYTHON={sys.executable}", f"VENV={folder}"]
+    command = ["make", "-s", "setup", f"PYTHON={sys.executable}", f"VENV={folder}", limit]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode
     assert done.stdout.startswith("tmesh: the hardware's tools need Python")

@@ -86,7 +86,7 @@ def list_mutants(tree, values):
 def is_cbor_array(data):
     try:
         return 0x80 <= data[0] < 0x98 and cbor2.dumps(cbor2.loads(data)) == data
-    except (cbor2.CBORError, ValueError):
+    except cbor2.CBORError, ValueError:
         return False
 
 

@@ -178,7 +178,7 @@ def differs(name: str, dut: Any, batches: list[Any], text: str) -> bool:
             for batch in batches:
                 check(core, name, dut, batch, PATIENCE)
             check_clocks(core, name, dut, PATIENCE)
-        except (AssertionError, SimulationError):
+        except AssertionError, SimulationError:
             return True
     return False
 
@@ -188,7 +188,7 @@ def misses_spectra(dut: Any, operands: Any, results: Any, text: str) -> bool:
     with VerilatedCore(ports(dut), text) as core:
         try:
             check_batch(core, dut, operands, results)
-        except (AssertionError, SimulationError):
+        except AssertionError, SimulationError:
             return True
     return False
 
@@ -201,7 +201,7 @@ def garbles(text: str) -> bool:
             if carry(VerilatedBytes(source), 64, payload, rate, seed=1) != known:
                 return True
         _, _, wrong = fuzz(VerilatedBytes(source), 4000, seed=1)
-    except (AssertionError, LinkError):
+    except AssertionError, LinkError:
         return True
     return wrong > 0
 
@@ -215,7 +215,7 @@ def fails_datagram_tests(text: str) -> bool:
         with contextlib.closing(VerilatedDatagrams(text, module["HERTZ"])) as board:
             try:
                 test(board, **{name: arguments[name] for name in needed})
-            except (AssertionError, LinkError, TypeError, ValueError, pytest.fail.Exception):
+            except AssertionError, LinkError, TypeError, ValueError, pytest.fail.Exception:
                 return True
     return False
 
@@ -310,7 +310,7 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
         selected = {"TMESH_MUTANT": os.environ["TMESH_MUTANT"]}
         try:
             runner.tested(built, "ip_bench", folder, variables | selected)
-        except (AssertionError, RuntimeError, SystemExit):
+        except AssertionError, RuntimeError, SystemExit:
             return True
         return False
 

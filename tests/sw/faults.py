@@ -13,13 +13,11 @@ import stat
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import pytest
 
 from tmesh.node.storage import Journal
-
-Agent = TypeVar("Agent")
 
 #: How a call fails. `half`: a write does the first half, any other call nothing. `late`: the call
 #: does all of its work and then fails, as fsync can. `full`: it and all after it do nothing.
@@ -185,7 +183,7 @@ def again(disk: Disk, call: Callable[[], Any], look: Callable[[], Any]) -> Any:
     return call()
 
 
-class Life(abc.ABC, Generic[Agent]):
+class Life[Agent](abc.ABC):
     """An agent with a journal, that repeats each call that fails, and starts again when killed.
     Soon after that the power fails, too."""
 

@@ -45,7 +45,7 @@ def board(
     try:
         with open_core(device, config, timeout=TIMEOUT) as opened:
             wrong = _print_table(opened)
-    except (TakenOver, WrongWordSize):
+    except TakenOver, WrongWordSize:
         raise
     except LinkError as error:
         raise LinkError(f"{error}; {_ADVICE[device.partition(':')[0]]}") from None

@@ -2,7 +2,7 @@
 
 import dataclasses
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -11,7 +11,6 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh.fusion import Drift, Sensor
 
-_Noise = TypeVar("_Noise", "Sensor", "Drift")
 
 SensorFields = Annotated[
     list[str] | None,
@@ -91,7 +90,9 @@ def parse_drift(values: list[str] | None) -> "Drift | None":
     return _parse_fields("--drift", values, Drift)
 
 
-def _parse_fields(option: str, values: list[str] | None, record: type[_Noise]) -> _Noise | None:
+def _parse_fields[Noise: ("Sensor", "Drift")](
+    option: str, values: list[str] | None, record: type[Noise]
+) -> Noise | None:
     names = [field.name for field in dataclasses.fields(record)]
     fields: dict[str, float] = {}
     for pair in (pair for value in values or [] for pair in value.split(",")):

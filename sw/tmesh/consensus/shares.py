@@ -7,9 +7,6 @@ time, in any unit that never runs backwards.
 """
 
 from collections.abc import Hashable, Iterable
-from typing import TypeVar
-
-_Key = TypeVar("_Key", bound=Hashable)
 
 
 class Shares:
@@ -72,7 +69,7 @@ class Turns:
     def __init__(self) -> None:
         self._shares, self._clock = Shares(rate=1, burst=0), 0.0
 
-    def choose(self, keys: Iterable[_Key]) -> _Key:
+    def choose[Key: Hashable](self, keys: Iterable[Key]) -> Key:
         """Return the key with the least debt, and the first of several. Its turn starts."""
         key, *others = keys
         if others:

@@ -50,7 +50,7 @@ def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
     rows, agents, notes = _read_matrix(path, "edges", {2, 3}), options.agents, list[str]()
     assert agents is not None
     pairs, first_id = rows[:, -2:], 0
-    if len(rows) and (pairs.min(), pairs.max()) == (1, agents):
+    if len(rows) and pairs.min() == 1 and pairs.max() == agents:
         pairs, first_id = pairs - 1, 1
         notes.append("the ids count from 1, so id 1 is agent 0")
     known = np.all((pairs >= 0) & (pairs < agents) & (pairs == np.floor(pairs)), axis=1)

@@ -56,7 +56,8 @@ def measure_entropies(links: Links, rotations: FloatArray, core: FusionCore) -> 
     weights, mixtures = 1 / links.turn_variances, np.zeros((links.agents, 4, 4))
     totals = np.bincount(links.ends.ravel(), np.tile(weights, 2))
     frames = core.quantise(rotations)
-    for agents, others, sign in (*links.ends, -1), (*links.ends[::-1], 1):
+    for side, sign in (0, -1), (1, 1):
+        agents, others = links.ends[side], links.ends[1 - side]
         for batch in (slice(start, start + _BATCH) for start in range(0, len(links), _BATCH)):
             turns = core.quantise(links.rotations[:, batch] * [[1], [sign], [sign], [sign]])
             predictions = core.run_compose(frames.take(others[batch], axis=0), turns)

@@ -3,7 +3,7 @@
 import functools
 import logging
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from tmesh.core.config import DEFAULT_ENGINE, CoreConfig, core_config
 from tmesh.core.tensor.results import CapacityExceeded
@@ -14,7 +14,6 @@ from tmesh.support.errors import InvalidInput, NotSupported
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorEngine
 
-Result = TypeVar("Result")
 
 log = logging.getLogger("tmesh.fallback")
 
@@ -22,7 +21,7 @@ log = logging.getLogger("tmesh.fallback")
 CAUSES = {"unsupported": "lacks a unit", "capacity": "lacks the room, or a number overflows"}
 
 
-def run_fusion(
+def run_fusion[Result](
     kind: Kind[Any, Any, Any], device: "TensorEngine", fuse: Callable[[FusionCore], Result]
 ) -> Result:
     """Return what `fuse` computes on `device`, or else on `model`, which gives the same bits.

@@ -66,7 +66,7 @@ class ComponentSolver(NamedTuple):
         The agents are numbered breadth first, so that neighbours lie close in memory.
         """
         ends = self.clusters.ends
-        forest = Adjacency.from_ends(ends.max() + 1, ends).span_forest(used)
+        forest = Adjacency.from_ends(int(ends.max()) + 1, ends).span_forest(used)
         numbers = np.empty_like(forest.order)
         numbers[forest.order] = np.arange(len(numbers))
         ends, rotations = orient_rows(numbers[ends], self.clusters.rotations)

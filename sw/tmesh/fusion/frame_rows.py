@@ -87,7 +87,7 @@ def _read_numbers(name: str, given: Any, shape: tuple[int | None, ...]) -> Any:
         raise InvalidInput(f"{name}[{np.nonzero(given.mask)[0][0]}] is masked; drop that link")
     try:
         array = np.asarray(given)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InvalidInput(f"{rule}, but its rows differ in length") from None
     if array.dtype.kind not in "biuf":
         raise InvalidInput(f"{rule}, not a {type(given).__name__} of {array.dtype}")

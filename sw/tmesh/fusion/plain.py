@@ -151,5 +151,5 @@ def _parse_transaction(data: Any) -> Transaction:
 def _parse_frames(digits: Any) -> Value:
     try:
         return Value.decode(bytes.fromhex(digits))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InvalidInput("frames: it is not the `verdict` of a decision of frames") from None

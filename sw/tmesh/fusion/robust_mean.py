@@ -20,7 +20,7 @@ from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion import rays, states
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import DIGEST_BYTES, Reader
-from tmesh.fusion.kind import Diagnostics, EvidenceT, Kind, Report, Testimony
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.rays import Ray
 from tmesh.support.errors import InvalidInput
 
@@ -66,7 +66,7 @@ class Mean:
     frames_digest: bytes  #: of the value that defines the common frame; empty if the users do
 
 
-class PureStateKind(Kind[EvidenceT, Ray, Mean]):
+class PureStateKind[EvidenceT](Kind[EvidenceT, Ray, Mean]):
     """The base class for fusing directions or attitudes, by averaging them as density matrices.
 
     A direction is a unit vector with k = 3 components, and an attitude a unit quaternion with k =

@@ -220,7 +220,7 @@ class Client:
         on_connection: Callable[[socket.socket], None] = lambda connection: None,
         /,
         **arguments: object,
-    ) -> Generator[dict[str, Any], None, None]:
+    ) -> Generator[dict[str, Any]]:
         """Send a command to the node, pass the connection to a callback, and yield the replies.
 
         If the node restarts for a change of members, the command is sent again. But the change may

@@ -45,7 +45,7 @@ def stream_replies(
     on_connection: Callable[[socket.socket], None] = lambda connection: None,
     *,
     may_repeat: bool = True,
-) -> Generator[dict[str, Any], None, None]:
+) -> Generator[dict[str, Any]]:
     """Send a command to a node, pass the connection to a callback, and yield the replies.
 
     `timeout` is the most seconds to wait for each reply. If the node restarts for a change of

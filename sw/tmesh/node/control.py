@@ -189,7 +189,7 @@ class Control:
                 names = MemberNames(self._path.parent)
                 fields["evidence"] = await asyncio.to_thread(names.number_links, links)
 
-    async def _answer(self, command: object) -> AsyncGenerator[dict[str, Any], None]:
+    async def _answer(self, command: object) -> AsyncGenerator[dict[str, Any]]:
         node = self._node
         match command:
             case {"status": _}:

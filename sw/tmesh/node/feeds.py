@@ -4,17 +4,14 @@ import asyncio
 import contextlib
 import weakref
 from collections.abc import AsyncGenerator, Hashable, Iterable, Iterator
-from typing import Generic, TypeVar
 
 from tmesh.support.errors import LinkError
-
-EventT = TypeVar("EventT")
 
 #: Events that a reader may fall behind before it gets an error instead of more.
 BACKLOG = 1 << 16
 
 
-class Subscription(Generic[EventT]):
+class Subscription[EventT]:
     """A queue of the node's events that one subscriber has not read yet."""
 
     def __init__(self) -> None:
@@ -40,7 +37,7 @@ class Subscription(Generic[EventT]):
         return event
 
 
-class Feed(Generic[EventT]):
+class Feed[EventT]:
     """Delivers a node's events to subscribers, until the future `stopped` is done.
 
     An event may be published under a `key`, a label such as the slot that it concerns. It then
@@ -85,7 +82,7 @@ class Feed(Generic[EventT]):
             if not self._subscriptions[key]:
                 del self._subscriptions[key]
 
-    def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT, None]:
+    def stream(self, first: Iterable[EventT] = ()) -> AsyncGenerator[EventT]:
         """Yield the initial events `first`, and then each event from this call on.
 
         The stream omits events that `publish` addresses to a label, such as one slot. Raises
@@ -95,7 +92,7 @@ class Feed(Generic[EventT]):
         subscription = stack.enter_context(self.subscribe())
         initial = list(first)
 
-        async def read_events() -> AsyncGenerator[EventT, None]:
+        async def read_events() -> AsyncGenerator[EventT]:
             with stack:
                 for event in initial:
                     yield event

@@ -6,7 +6,7 @@ whether its provisional value stood, and why a transaction is undecided.
 
 import dataclasses
 from collections.abc import Mapping
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
@@ -25,8 +25,6 @@ from tmesh.node.storage.beliefs import Beliefs
 
 #: The slots for which the node remembers its report and provisional value, for `late` and `stood`.
 REMEMBERED_SLOTS = 1024
-
-_Fact = TypeVar("_Fact")
 
 
 class OwnPart(NamedTuple):
@@ -125,7 +123,7 @@ class Participation:
         return respell_name(value, self._stated.get(slot), self._beliefs.find(slot))
 
 
-def remember(recent: dict[Slot, _Fact], slot: Slot, fact: _Fact) -> None:
+def remember[Fact](recent: dict[Slot, Fact], slot: Slot, fact: Fact) -> None:
     """Store a fact about a slot, and drop the oldest one beyond `REMEMBERED_SLOTS`."""
     recent[slot] = fact
     if len(recent) > REMEMBERED_SLOTS:

@@ -212,7 +212,7 @@ class SectionsHost(Host):
             raise InvalidInput("swarm: the members chose another proposal")
         return certificate
 
-    def stream_inquiries(self) -> AsyncGenerator[Inquiry, None]:
+    def stream_inquiries(self) -> AsyncGenerator[Inquiry]:
         """Yield the slots that wait for this node's evidence, now or later."""
         return self._inquiries.stream(self._list_inquiries())
 

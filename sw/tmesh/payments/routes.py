@@ -10,15 +10,12 @@ import itertools
 import operator
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import TypeAlias, TypeVar
 
 from tmesh.consensus.wire.bitmasks import bits
 
-_Node = TypeVar("_Node")
-
 #: A team's prefix, or an agent and whether the route is leaving it. Each route that uses an agent
 #: needs the one edge between its two stops.
-_Stop: TypeAlias = str | tuple[int, bool]
+type _Stop = str | tuple[int, bool]
 
 _ROUTES = 2
 
@@ -123,9 +120,9 @@ class RouteMap:
         return functools.reduce(operator.or_, (self._teams[team] for team in teams), 0)
 
 
-def _find_path(
-    start: _Node, end: _Node, list_next: Callable[[_Node], Iterable[_Node]]
-) -> list[_Node] | None:
+def _find_path[Node](
+    start: Node, end: Node, list_next: Callable[[Node], Iterable[Node]]
+) -> list[Node] | None:
     """Return a shortest path by a breadth-first search, or None if there is none."""
     previous = {start: start}
     for node in (frontier := [start]):

@@ -124,7 +124,7 @@ class LedgerStore(LogStore, Protocol):
 
     def list_own_coins(
         self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
-    ) -> Generator[Coin, None, None]:
+    ) -> Generator[Coin]:
         """Yield the member's own coins of one asset, the largest first, except `skipped` ids."""
 
     def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:

@@ -15,7 +15,7 @@ import operator
 import re
 from collections.abc import Iterable, Sequence
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -36,8 +36,6 @@ _SEQUENCES = (list, tuple, range, str, bytes)
 
 #: The most axes of an array of NumPy.
 MOST_AXES = 64
-
-_Option = TypeVar("_Option", int, str)
 
 
 def integer(name: str, value: object, least: int | None = None, most: int | None = None) -> int:
@@ -96,7 +94,7 @@ def flag(name: str, value: object) -> bool:
     return bool(value)
 
 
-def choice(name: str, value: object, options: Sequence[_Option]) -> _Option:
+def choice[Option: (int, str)](name: str, value: object, options: Sequence[Option]) -> Option:
     """Return the entry of `options` (all ints or all strings) that equals `value`."""
     given: object = value
     if not isinstance(value, str | bool):

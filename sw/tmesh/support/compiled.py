@@ -6,12 +6,9 @@ import functools
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any, ParamSpec, TypeVar, cast
+from typing import Any, cast
 
 import numpy as np
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 #: With NumPy's error model, a division by zero gives infinity or 0 and needs no branch.
 _OPTIONS: dict[str, Any] = {"error_model": "numpy", "no_cfunc_wrapper": True}
@@ -37,13 +34,13 @@ _lock = threading.RLock()
 _new_callees: list[tuple[Callable[..., Any], Callable[..., Any], Any]] = []
 
 
-def inlined(function: Callable[P, R]) -> Callable[P, R]:
+def inlined[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Let `compiled` functions call `function` too. It must not allocate arrays."""
     _new_callees.append((function, function, _HELPER_OPTIONS))
     return function
 
 
-def subroutine(function: Callable[P, R]) -> Callable[P, R]:
+def subroutine[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Decorate a helper like `inlined`, if it is too long to copy into each of its callers."""
     _new_callees.append((function, function, _HELPER_OPTIONS | {"forceinline": False}))
     return function
@@ -55,7 +52,7 @@ def stop_interpreting() -> None:
     _patience = 0.0
 
 
-def compiled_when_hot(function: Callable[P, R]) -> Callable[P, R]:
+def compiled_when_hot[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Decorate a kernel like `compiled`, but run it as plain Python until Numba pays.
 
     All such kernels switch together: after a second, or five with an empty cache; at a large array;
@@ -84,7 +81,7 @@ def defer_readers() -> None:
     _defers_readers = True
 
 
-def compiled_reader(function: Callable[P, R]) -> Callable[P, R]:
+def compiled_reader[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Decorate a kernel like `compiled`, if a node's event loop reads messages with it.
 
     After `defer_readers`, the first call loads the machine code in another thread, and `function`
@@ -132,7 +129,7 @@ def _measure_largest(operand: object) -> int:
     return getattr(operand, "size", 0)
 
 
-def compiled_without_gil(function: Callable[P, R]) -> Callable[P, R]:
+def compiled_without_gil[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Decorate a long kernel like `compiled`, and let other threads run during its calls.
 
     A short kernel should keep the GIL, since a busy thread takes up to 5 ms to hand it back.
@@ -140,7 +137,7 @@ def compiled_without_gil(function: Callable[P, R]) -> Callable[P, R]:
     return compiled(function, nogil=True)
 
 
-def compiled(
+def compiled[**P, R](
     function: Callable[P, R], *, nogil: bool = False, allocates: bool = True
 ) -> Callable[P, R]:
     """Decorate `function` so that Numba compiles it at its first call, and caches the code.
@@ -161,7 +158,7 @@ def compiled(
         from tmesh.support.kernel_compiler import KernelCompiler
 
         stop_interpreting()
-        settings = _OPTIONS | {"nogil": nogil, "_nrt": allocates}
+        settings = dict(_OPTIONS, nogil=nogil, _nrt=allocates)
         while _new_callees:
             named, code, options = _new_callees.pop()
             numba.extending.overload(named, options, strict=False)(_offer(code))

@@ -83,7 +83,7 @@ def _read_install_source() -> str | None:
         if repository := origin.get("vcs_info"):
             # The commit keeps pip from upgrading T-MESH along the way.
             url = f"{repository['vcs']}+{url}@{repository['commit_id']}"
-    except (metadata.PackageNotFoundError, OSError, ValueError, KeyError, TypeError):
+    except metadata.PackageNotFoundError, OSError, ValueError, KeyError, TypeError:
         return None
     return f"{url}#subdirectory={origin['subdirectory']}" if "subdirectory" in origin else url
 

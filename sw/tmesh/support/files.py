@@ -30,7 +30,7 @@ def locate_cache() -> Path:
             folder = shared / "tmesh"
         else:
             folder = Path(os.environ.get("HOME") or _find_home(), ".cache/tmesh")
-    except (RuntimeError, KeyError):
+    except RuntimeError, KeyError:
         what = f"{chosen}: no such user" if chosen else "this user has no home folder"
         raise FileError(f"cache folder: {what}: set TMESH_CACHE to a folder") from None
     return folder.absolute()

@@ -68,7 +68,7 @@ def has_cached_kernels() -> bool:
     """Tell whether Numba has stored any kernel in the cache."""
     try:
         return any(locate_kernels().glob("*/*/*.nbi"))
-    except (FileError, OSError):
+    except FileError, OSError:
         return False
 
 
@@ -126,7 +126,7 @@ def _compile_module(text: str, machine: Any) -> bytes:
 def _read_code(name: str) -> bytes | None:
     try:
         stored = (locate_kernels() / name).read_bytes()
-    except (FileError, OSError):
+    except FileError, OSError:
         return None
     checksum, code = stored[:_CHECKSUM_BYTES], stored[_CHECKSUM_BYTES:]
     return code if hashlib.sha256(code).digest() == checksum else None

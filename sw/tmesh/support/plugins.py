@@ -127,7 +127,7 @@ def _list_user_classes(cls: type) -> list[type]:
 def _find_source(cls: type) -> Path | None:
     try:
         path = Path(inspect.getfile(cls))
-    except (TypeError, OSError):  # a class of an interactive session
+    except TypeError, OSError:  # a class of an interactive session
         return None
     return path if path.is_file() else None
 

@@ -4,11 +4,8 @@ import contextlib
 import os
 import threading
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from tmesh.support.errors import InvalidInput
-
-T = TypeVar("T")
 
 
 def count_threads() -> int:
@@ -22,7 +19,7 @@ def count_threads() -> int:
     return int(setting)
 
 
-def spread_jobs(run: Callable[[T], None], jobs: Sequence[T], threads: int) -> None:
+def spread_jobs[T](run: Callable[[T], None], jobs: Sequence[T], threads: int) -> None:
     """Call `run` on each job, on at most `threads` threads, of which the caller's is one.
 
     The threads end with the call. So callers share nothing, and a forked process inherits no pool.

@@ -74,7 +74,7 @@ def digest_loaded(name: str) -> str | None:
 def _list_imported_names(path: Path, package: str) -> Iterator[str]:
     try:
         tree = ast.parse(path.read_bytes())
-    except (OSError, SyntaxError, ValueError):  # the import itself reports it, if it ever runs
+    except OSError, SyntaxError, ValueError:  # the import itself reports it, if it ever runs
         return
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
@@ -94,7 +94,7 @@ def _find_user_roots(top: str) -> list[Path]:
     """
     try:
         spec = None if top in PACKAGES else importlib.util.find_spec(top)
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         return []
     if spec is None:
         return []

@@ -70,8 +70,6 @@ def unpack_release(commit):
     if not (folder := cache_folder() / f"release-{name[:12]}").exists():
         archive = archive_sources(commit, HOST_FOLDERS)
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
-            # Python has filters only from 3.11.4 on, and Debian 12 has 3.11.2.
-            files.extraction_filter = getattr(tarfile, "data_filter", None)
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"))
         partial.rename(folder)
     return folder

@@ -232,6 +232,7 @@ def _report_blocks(
     if glitches:
         print("\n| an operation | pJ without delays | pJ with delays | factor |\n|---|--:|--:|--:|")
         for name, row in rows.items():
-            energy, factor = row["picojoule"], row["glitch_factor"]
-            print(f"| `{name}` | {energy:,.1f} | {energy * factor:,.1f} | {factor:.2f} |")
+            plain, factor = row["picojoule"], row["glitch_factor"]
+            assert isinstance(plain, float) and isinstance(factor, float)
+            print(f"| `{name}` | {plain:,.1f} | {plain * factor:,.1f} | {factor:.2f} |")
     return rows

@@ -6,12 +6,10 @@ import multiprocessing
 import os
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
-from typing import Any, TypeVar
+from typing import Any
 from unittest import mock
 
 import numpy as np
-
-T = TypeVar("T")
 
 #: These variables force OpenBLAS onto slow kernels.
 _BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
@@ -19,7 +17,7 @@ _BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
 _THREADS = "OPENBLAS_NUM_THREADS", "QULACS_NUM_THREADS", "TMESH_THREADS"
 
 
-def call_with_best_blas(function: Callable[..., T], *arguments: Any) -> T:
+def call_with_best_blas[T](function: Callable[..., T], *arguments: Any) -> T:
     """Call `function` in a new process, since OpenBLAS reads its settings only once."""
     free = {name: value for name, value in os.environ.items() if name not in _BRAKES}
     with (

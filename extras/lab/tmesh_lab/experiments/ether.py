@@ -18,14 +18,12 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
 
 import numpy as np
 
 from tmesh.simulation.network.channel import Channel
 from tmesh.support.errors import ToolError
-
-_Result = TypeVar("_Result")
 
 #: The device of packets without a link layer.
 TUN = Path("/dev/net/tun")
@@ -100,13 +98,13 @@ class Ether:
         network = f"/proc/{os.getpid()}/fd/{self._networks[host]}"
         return ["nsenter", f"--net={network}", *command]
 
-    def call(self, host: int, function: Callable[[], _Result]) -> _Result:
+    def call[Result](self, host: int, function: Callable[[], Result]) -> Result:
         """Call a function in the network namespace of the emulated machine with index `host`.
 
         Sockets that the function opens stay in that namespace.
         """
 
-        def work() -> _Result:
+        def work() -> Result:
             _check_errno(
                 ctypes.CDLL(None, use_errno=True).setns(self._networks[host], _NEW_NETWORK)
             )

@@ -124,7 +124,7 @@ class Pbft(_Views):
 
     def ready(self, heard: PollAnswers) -> bool:
         """Tell whether an agent can end a voting step early, because a quorum of votes agree."""
-        return heard.step % self.steps in (1, 2) and self._votes(heard).max() >= self._quorum
+        return heard.step % self.steps in (1, 2) and int(self._votes(heard).max()) >= self._quorum
 
     def agree(self, heard: PollAnswers, phase: int) -> None:
         """Lock an outcome that a quorum prepared, or decide one that a quorum committed."""
@@ -177,7 +177,7 @@ class HotStuff2(_Views):
 
     def ready(self, heard: PollAnswers) -> bool:
         """Tell whether the leader can stop collecting votes, because a quorum of them agree."""
-        return heard.step % self.steps in (1, 3) and heard.counts().max() >= self._quorum
+        return heard.step % self.steps in (1, 3) and int(heard.counts().max()) >= self._quorum
 
     def agree(self, heard: PollAnswers, phase: int) -> None:
         """Run one of HotStuff-2's four voting steps, numbered by `phase`.

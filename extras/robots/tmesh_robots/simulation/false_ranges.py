@@ -137,7 +137,7 @@ def pull_all(
 ) -> "Flight":
     """Move each honest drone towards the colluders' centre, at `speed` in metres a second."""
     paths = flight.truth[..., :3].copy()
-    rays = paths[lying].sum(axis=0) / max(lying.sum(), 1) - paths[~lying]
+    rays = paths[lying].sum(axis=0) / max(int(lying.sum()), 1) - paths[~lying]
     shares = speed * (flight.times - flight.times[0]) / np.linalg.norm(rays, axis=-1)
     paths[~lying] += np.minimum(shares, MAX_PULL)[..., None] * rays
     return _fit_ranges(flight, lying, compute_distances(paths))

@@ -52,7 +52,7 @@ def _read_library(path: Path) -> str:
     data = path.read_bytes()
     try:
         return (gzip.decompress(data) if path.suffix == ".gz" else data).decode()
-    except (OSError, EOFError, zlib.error, UnicodeDecodeError):
+    except OSError, EOFError, zlib.error, UnicodeDecodeError:
         raise NotSupported(f"{path} is damaged, or no Liberty file") from None
 
 

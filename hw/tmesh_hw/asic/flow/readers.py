@@ -96,7 +96,7 @@ def read_figures(path: Path, *keys: str) -> list[float]:
     try:
         figures = json.loads(path.read_text(encoding="utf-8"))
         return [float(figures[key]) for key in keys]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         raise ToolError(f"{path} lacks the figures {', '.join(keys)}") from None
 
 

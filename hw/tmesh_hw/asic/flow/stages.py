@@ -84,7 +84,7 @@ def _read_signed_off_job(folder: Path) -> LayoutJob | None:
     try:
         report = json.loads((folder / "report.json").read_bytes())
         return LayoutJob(**report["job"]) if report["is_signed_off"] else None
-    except (FileNotFoundError, ValueError, KeyError):
+    except FileNotFoundError, ValueError, KeyError:
         return None
 
 

@@ -7,7 +7,7 @@ sent that another agent would refuse.
 import operator
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import cbor2
 
@@ -119,23 +119,20 @@ def _refuse(*_: object) -> NoReturn:
 _REFUSED = {tag: _refuse for tag in range(1 << 16) if tag not in (2, 3)}
 
 
-_Decoded = TypeVar("_Decoded")
-
-
-def decoded_once(
+def decoded_once[Decoded](
     count: int, size: int
-) -> Callable[[Callable[[bytes], _Decoded]], Callable[[bytes], _Decoded]]:
+) -> Callable[[Callable[[bytes], Decoded]], Callable[[bytes], Decoded]]:
     """Return a decorator that caches a decoder, so that equal bytes share one decoded object.
 
     The cache keeps the last `count` inputs. Inputs longer than `size` bytes are not cached, so that
     an attacker cannot fill the memory with them.
     """
 
-    def wrap(decode: Callable[[bytes], _Decoded]) -> Callable[[bytes], _Decoded]:
+    def wrap(decode: Callable[[bytes], Decoded]) -> Callable[[bytes], Decoded]:
         cached = lru_cache(maxsize=count)(decode)
 
         @wraps(decode)
-        def decoded(data: bytes) -> _Decoded:
+        def decoded(data: bytes) -> Decoded:
             return cached(data) if len(data) <= size else decode(data)
 
         return decoded

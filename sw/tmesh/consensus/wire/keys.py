@@ -224,7 +224,7 @@ def verify_with_openssl(key: bytes, message: bytes, signature: bytes) -> bool:
     """Give the verdict of `verify_signature` with OpenSSL alone."""
     try:
         _public(key).verify(signature, message)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return False
     return True
 

@@ -281,7 +281,7 @@ class EmittedKernel:
                 kinds.append((x.dtype, x.ndim))
                 try:
                     values.append(_view_memory(x))
-                except (TypeError, ValueError):  # a read-only array takes the slower way
+                except TypeError, ValueError:  # a read-only array takes the slower way
                     assert x.flags.c_contiguous
                     values.append(x.ctypes.data)
             else:

@@ -6,11 +6,9 @@ import os
 import threading
 import weakref
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from tmesh.support.errors import InvalidInput
-
-T = TypeVar("T", bound=type)
 
 #: The lock of each core, by its `id`. As an attribute, a lock would prevent copies and pickles.
 _locks: dict[int, threading.RLock] = {}
@@ -19,7 +17,7 @@ if hasattr(os, "register_at_fork"):  # a lock's holder does not exist in the chi
     os.register_at_fork(after_in_child=_locks.clear)
 
 
-def take_turns(cls: T) -> T:
+def take_turns[T: type](cls: T) -> T:
     """Make the public methods of `cls` hold a core's lock, and refuse once that core is closed.
 
     The core is the instance's attribute `core` if it has one, and else the instance itself.

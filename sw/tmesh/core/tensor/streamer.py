@@ -105,7 +105,7 @@ class MatrixStreamDriver(ChannelDriver):
         quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
         y = packing.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
         # A clipped number may differ from its mirror image, which the chip does not send.
-        self._require_range(y[..., 1].max(initial=0) < self._q.max)
+        self._require_range(int(y[..., 1].max(initial=0)) < self._q.max)
         return _build_reply(y, quads[:, -1])
 
     def _plan_packets(self, command: Command, u: IntArray, records: IntArray) -> Iterator[Packet]:

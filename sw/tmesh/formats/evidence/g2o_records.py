@@ -9,7 +9,7 @@ import math
 import re
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from scipy.spatial.transform import Rotation
 
@@ -46,7 +46,6 @@ _MOUNT = "PARAMS_SE3OFFSET"
 #: Records of laser scans are long, but skipped.
 _MAX_WORDS = 64
 
-Record = TypeVar("Record")
 
 _ID = re.compile(r"\d{1,40}")
 _ZERO = re.compile(r"[-+]?[0.,]+([eE][-+]?\d+)?")
@@ -64,7 +63,7 @@ class Edge(NamedTuple):
     information: Sequence[str]
 
 
-def read_records(
+def read_records[Record](
     text: str, read: Callable[[int, str, list[str]], Record | None], notes: list[str]
 ) -> Iterator[Record]:
     """Call `read` with the line, type and fields of each record of g2o or PyFG; yield its results.

@@ -5,7 +5,7 @@ first, so a batch of vectors is (3, m), and a batch of quaternions (w, x, y, z) 
 `inlined` function serves both such batches and the single tuples of compiled loops.
 """
 
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
@@ -13,7 +13,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.support.compiled import inlined
 
 #: The components of one vector or quaternion, or of a batch: a tuple or an array.
-Parts: TypeAlias = Any
+type Parts = Any
 
 
 @inlined

@@ -218,12 +218,12 @@ class Ledger:
         self._service.plan_step()
 
     @overload
-    def watch(self, after: None = None) -> AsyncGenerator[TransferResult, None]: ...
+    def watch(self, after: None = None) -> AsyncGenerator[TransferResult]: ...
 
     @overload
-    def watch(self, after: str) -> AsyncGenerator[HistoryRow, None]: ...
+    def watch(self, after: str) -> AsyncGenerator[HistoryRow]: ...
 
-    def watch(self, after: str | None = None) -> AsyncGenerator[TransferResult | HistoryRow, None]:
+    def watch(self, after: str | None = None) -> AsyncGenerator[TransferResult | HistoryRow]:
         """Yield each verdict of the node's teams from this call on, and each payment into them.
 
         With a cursor `after`, yield the rows of `history` instead: first the stored ones, and then

@@ -4,7 +4,6 @@ import asyncio
 import inspect
 import logging
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeAlias
 
 import numpy as np
 
@@ -20,9 +19,7 @@ log = logging.getLogger("tmesh.node")
 
 #: Takes a valid transfer and the outputs that it would spend. Returns the belief from 0 to 1 that
 #: it should commit, or None for the default. It may be a coroutine function.
-JudgeCallback: TypeAlias = Callable[
-    [Transfer, Sequence[Output]], float | Awaitable[float | None] | None
-]
+type JudgeCallback = Callable[[Transfer, Sequence[Output]], float | Awaitable[float | None] | None]
 
 #: The belief of a judge that fails or is late.
 NO_OPINION = 0.5

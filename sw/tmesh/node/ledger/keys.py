@@ -2,7 +2,6 @@
 
 import operator
 import re
-from typing import TypeAlias
 
 from tmesh.consensus.wire.curve import flaw
 from tmesh.consensus.wire.encoding import octets
@@ -11,7 +10,7 @@ from tmesh.support.errors import InvalidInput
 
 #: A member's agent number, its `HOST:PORT` or its card's name; or any public key, as 32 bytes or as
 #: 64 hexadecimal digits.
-KeyName: TypeAlias = int | str | bytes
+type KeyName = int | str | bytes
 
 # `tmesh.consensus.wire.keys` has the same length, but would load both libraries of signatures.
 _KEY_BYTES = 32

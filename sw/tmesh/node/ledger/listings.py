@@ -1,18 +1,15 @@
 """The lists that the ledger's calls return. Each also says how fresh it is."""
 
 from collections.abc import Iterable, Mapping
-from typing import Generic, TypeVar
 
 from tmesh.payments.account import HistoryRow
-
-RowT = TypeVar("RowT")
 
 #: The rows of one page of a history: by default, and at most.
 PAGE_ROWS = 100
 MAX_PAGE_ROWS = 1000
 
 
-class LedgerRows(list[RowT], Generic[RowT]):
+class LedgerRows[RowT](list[RowT]):
     """A list of holdings, coins or payments.
 
     Attributes

@@ -5,7 +5,6 @@ import os
 import stat
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import TypeAlias
 
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.node.home import SWARM, Home
@@ -18,7 +17,7 @@ from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import named
 
 #: A node's folder, its file `*.ledger`, or one block's certificate.
-HistorySource: TypeAlias = str | os.PathLike[str] | SlotCertificate | bytes
+type HistorySource = str | os.PathLike[str] | SlotCertificate | bytes
 
 
 def merge(

@@ -106,7 +106,7 @@ def parse_bytes(key: str, fields: Mapping[str, Any]) -> bytes:
     """Return the bytes of a field of hexadecimal digits. Raises `InvalidInput` for any other."""
     try:
         return bytes.fromhex(fields[key])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InvalidInput(f"{key}: it must be pairs of hexadecimal digits") from None
 
 

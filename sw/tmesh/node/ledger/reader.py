@@ -5,7 +5,6 @@ import logging
 import threading
 from collections.abc import AsyncGenerator, Callable, Iterable
 from functools import partial
-from typing import TypeVar
 
 from tmesh.fusion.encoding import DIGEST_BYTES
 from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, LedgerRows
@@ -19,8 +18,6 @@ from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput
 
 log = logging.getLogger("tmesh.node")
-
-_Row = TypeVar("_Row")
 
 
 class LedgerReader:
@@ -62,7 +59,7 @@ class LedgerReader:
         page.cursor = rows[-1].cursor if rows else str(after)
         return page
 
-    async def follow_history(self, after: Cursor) -> AsyncGenerator[HistoryRow, None]:
+    async def follow_history(self, after: Cursor) -> AsyncGenerator[HistoryRow]:
         """Yield each row after a cursor, and wait for further ones."""
         await catch_up(self._service, spares_judge=True)  # a restored node may regain the cursor
         while True:
@@ -108,7 +105,7 @@ class LedgerReader:
     def _knows(self, owner: bytes, team: str) -> bool:
         return owner == self._keeper.key or team in self._keeper.teams
 
-    async def _list_freshly(self, query: Callable[[], Iterable[_Row]]) -> LedgerRows[_Row]:
+    async def _list_freshly[Row](self, query: Callable[[], Iterable[Row]]) -> LedgerRows[Row]:
         warnings = await catch_up(self._service, spares_judge=True)
         rows = await run_query(self._service, query)
         for warning in warnings:

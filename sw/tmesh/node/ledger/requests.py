@@ -25,7 +25,7 @@ _MAX_ID_LENGTH = 200
 #: The commands print this many bytes of a transfer's id. They suffice to find its receipt.
 SHORT_ID_BYTES = 8
 
-Replies = Generator[dict[str, Any], None, None]
+Replies = Generator[dict[str, Any]]
 
 #: Sends a command and its arguments to the node, and yields the replies. It also takes the seconds
 #: to wait for each reply, and a function to call once the node has the command.
@@ -98,7 +98,7 @@ class LedgerRequests:
         replies = connect(lambda: None)
         try:
             next(replies)
-        except (TMeshError, TimeoutError):  # the node may run by the first read
+        except TMeshError, TimeoutError:  # the node may run by the first read
             replies = connect(lambda: None)
         return _skip_ready(replies)
 

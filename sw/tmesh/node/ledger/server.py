@@ -30,7 +30,7 @@ LEDGER_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
 }
 
 
-async def answer_call(ledger: Ledger, call: object) -> AsyncGenerator[dict[str, Any], None]:
+async def answer_call(ledger: Ledger, call: object) -> AsyncGenerator[dict[str, Any]]:
     """Yield the replies to one call, such as ``{"balance": {}}``."""
     name, arguments = _check_call(call)
     match name:
@@ -74,7 +74,7 @@ async def answer_call(ledger: Ledger, call: object) -> AsyncGenerator[dict[str, 
 
 async def _watch(
     ledger: Ledger, after: str | None = None, ready: object = False
-) -> AsyncGenerator[dict[str, Any], None]:
+) -> AsyncGenerator[dict[str, Any]]:
     if not isinstance(ready, bool):
         raise InvalidInput("ready: it must be true or false")
     async with contextlib.aclosing(ledger.watch(after)) as events:

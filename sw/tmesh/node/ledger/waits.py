@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger.service import LedgerService
@@ -12,10 +11,8 @@ from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.state import TransferResult
 from tmesh.payments.store import LogId
 
-_Answer = TypeVar("_Answer")
 
-
-async def run_call(service: LedgerService, call: Callable[[], Awaitable[_Answer]]) -> _Answer:
+async def run_call[Answer](service: LedgerService, call: Callable[[], Awaitable[Answer]]) -> Answer:
     """Await a call once no rebuild runs. Repeat the call if it has met damaged state."""
     while True:
         while service.keeper.is_rebuilding:
@@ -24,10 +21,10 @@ async def run_call(service: LedgerService, call: Callable[[], Awaitable[_Answer]
             return await call()
 
 
-async def run_query(service: LedgerService, query: Callable[[], _Answer]) -> _Answer:
+async def run_query[Answer](service: LedgerService, query: Callable[[], Answer]) -> Answer:
     """Return the result of a query, as `run_call` does. A crash cannot take back what it saw."""
 
-    async def commit_and_query() -> _Answer:
+    async def commit_and_query() -> Answer:
         service.check_running()
         service.file.commit()
         return query()

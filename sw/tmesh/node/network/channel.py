@@ -5,14 +5,12 @@ import asyncio
 import heapq
 import itertools
 from collections.abc import Callable
-from typing import Annotated, Generic, Protocol, TypeVar
+from typing import Annotated, Protocol
 
 import numpy as np
 from pydantic import Field
 
 from tmesh.support.settings import Settings
-
-_Item = TypeVar("_Item")
 
 
 class Medium(Protocol):
@@ -35,16 +33,16 @@ class ChannelModel(Settings, abc.ABC):
         """Return a fresh `Medium` for one run. All its randomness comes from `rng`."""
 
 
-class DelayLine(Generic[_Item]):
+class DelayLine[Item]:
     """Passes each item to `release` after its delay. A timer for each would slow the node."""
 
-    def __init__(self, release: Callable[[_Item], None]) -> None:
+    def __init__(self, release: Callable[[Item], None]) -> None:
         self._loop, self._release = asyncio.get_running_loop(), release
-        self._waiting: list[tuple[float, int, _Item]] = []
+        self._waiting: list[tuple[float, int, Item]] = []
         self._order = itertools.count()
         self._timer: asyncio.TimerHandle | None = None
 
-    def add(self, item: _Item, delay: float) -> None:
+    def add(self, item: Item, delay: float) -> None:
         """Hold an item back for `delay` seconds."""
         entry = self._loop.time() + delay, next(self._order), item
         heapq.heappush(self._waiting, entry)

@@ -98,7 +98,7 @@ class SenderKeys:
             content = ChaCha20Poly1305(neighbour.key).decrypt(_make_nonce(head), sealed, None)
             signature, frame = content[:SIGNATURE_BYTES], content[SIGNATURE_BYTES:]
             neighbour.verifier.verify(signature, head + frame)
-        except (InvalidTag, InvalidSignature):
+        except InvalidTag, InvalidSignature:
             return None
         # Only the signature names the sender, since each neighbour has the key.
         self._incoming.charge(station, DATAGRAM_BYTES, now)

@@ -9,7 +9,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
-from typing import NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 import numpy as np
 
@@ -45,7 +45,6 @@ MAX_COST = 1.0
 #: agent asks for their content again. A bulk message counts as `LARGEST` bytes, so that it fits.
 UNREAD = 1 << 21
 
-_Result = TypeVar("_Result")
 
 #: A callback that takes the sender's number and its message.
 Reader = Callable[[int, bytes], None]
@@ -73,12 +72,12 @@ class Wire(Protocol):
         """Stop receiving, and release the sockets."""
 
 
-async def run_detached(call: Callable[[], _Result]) -> _Result:
+async def run_detached[Result](call: Callable[[], Result]) -> Result:
     """Run a call that may block for ever, such as a name look-up, in a daemon thread.
 
     With `asyncio.to_thread`, the call would occupy a shared worker and keep the process alive.
     """
-    outcome = Future[_Result]()
+    outcome = Future[Result]()
 
     def run_call() -> None:
         if outcome.set_running_or_notify_cancel():

@@ -255,7 +255,7 @@ class LedgerFile(WalletTables):
         for call_id, request, *entry in self._query("SELECT * FROM old_calls ORDER BY rowid"):
             try:
                 self._migrate_call(call_id, request, SignedTransfer(*entry))
-            except (InvalidInput, ValueError, TypeError, LookupError, AttributeError):
+            except InvalidInput, ValueError, TypeError, LookupError, AttributeError:
                 raise self._describe_damage(schema.CALLS) from None
         for table in ("items", "calls"):
             self._write(f"DROP TABLE old_{table}")

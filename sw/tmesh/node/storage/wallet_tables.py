@@ -60,7 +60,7 @@ class WalletTables(CheckedTables):
 
     def list_own_coins(
         self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
-    ) -> Generator[Coin, None, None]:
+    ) -> Generator[Coin]:
         """Yield the owner's coins of one asset, the largest first, without the `skipped` ids."""
         query = (
             "SELECT id FROM wallet WHERE owner = ? AND issuer = ? AND asset = ? "

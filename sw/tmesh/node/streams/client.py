@@ -18,7 +18,7 @@ from tmesh.node.streams.recording import Recorder
 from tmesh.node.streams.ticks import BaseTick, Unsettled
 from tmesh.support.errors import InvalidInput, TMeshError
 
-_Lines = Generator[dict[str, Any], None, None]
+_Lines = Generator[dict[str, Any]]
 
 #: Sends the command `track`, and yields its replies across the node's restarts. It passes each new
 #: connection to its argument.

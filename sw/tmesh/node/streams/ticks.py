@@ -3,7 +3,6 @@
 import asyncio
 import dataclasses
 import threading
-from typing import Generic, TypeVar
 
 from tmesh.consensus.streams import Estimate, StreamName, TickCertificate
 from tmesh.node.streams.recording import Recorder
@@ -15,8 +14,6 @@ MAX_AGE_PERIODS = 10
 #: The most ticks that wait for their end. More can wait only if a socket's reader missed some.
 _UNSETTLED = 32
 
-FlagT = TypeVar("FlagT", asyncio.Event, threading.Event)
-
 
 def check_max_age(stream: StreamName, max_age: float | None) -> float:
     """Return the seconds after which a stream's evidence is too old."""
@@ -26,7 +23,7 @@ def check_max_age(stream: StreamName, max_age: float | None) -> float:
 
 
 @dataclasses.dataclass(eq=False)
-class BaseTick(Generic[FlagT]):
+class BaseTick[FlagT: (asyncio.Event, threading.Event)]:
     """One tick of a stream at this node. Ticks rise by (`generation`, `number`, `count`)."""
 
     #: The number of changes of members so far. Each starts the tick numbers again.

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sized
 from concurrent.futures import BrokenExecutor, Executor, Future
 from concurrent.futures.process import BrokenProcessPool
-from typing import Any, TypeVar
+from typing import Any
 
 from tmesh.simulation.campaigns.chunks import Backlog, ChunkReply, Run, as_json, work
 from tmesh.simulation.campaigns.code import Measure, identify_code
@@ -26,8 +26,6 @@ from tmesh.simulation.campaigns.processes import (
 from tmesh.simulation.campaigns.store import Store
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, SimulationError
-
-T = TypeVar("T")
 
 #: Chunks handed to an executor ahead of time, for each of its workers.
 AHEAD = 2
@@ -202,7 +200,7 @@ def check_run_count(count: int) -> None:
         raise InvalidInput(f"the campaign has {shown} runs, over the limit of {MAX_RUNS:,}")
 
 
-def _list_within_limit(name: str, values: Iterable[T]) -> list[T]:
+def _list_within_limit[T](name: str, values: Iterable[T]) -> list[T]:
     """Collect a campaign's seeds or parameter sets, `values`, into a list.
 
     Raises `InvalidInput` if there are more than `MAX_RUNS`, so an endless generator cannot hang the

@@ -123,7 +123,7 @@ class Store:
             return False
         try:
             self._remember(json.loads(line))
-        except (ValueError, KeyError, TypeError, RecursionError):
+        except ValueError, KeyError, TypeError, RecursionError:
             return False
         return True
 

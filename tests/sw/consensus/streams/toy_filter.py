@@ -53,7 +53,7 @@ class ToyValue(Value):
         try:
             start, checkpoint, points = cbor2.loads(encoded[1:])
             state, point = checkpoint and read_state(checkpoint), Value.decode(points)
-        except (cbor2.CBORError, TypeError, ValueError):
+        except cbor2.CBORError, TypeError, ValueError:
             raise InvalidInput("no value of the toy filter") from None
         return cls(encoded, "toy", point.backed, False, state, start, checkpoint, point.result)
 

@@ -116,7 +116,7 @@ class Load:
             payee = PAYEES[payer][len(receipts) % 2]
             try:
                 receipts.append(self._ledgers[payer].pay(1, "credit", payee, id=str(len(receipts))))
-            except (MayStillCommit, LinkError):
+            except MayStillCommit, LinkError:
                 self.interrupted.add(payer)
                 time.sleep(0.1)
             else:

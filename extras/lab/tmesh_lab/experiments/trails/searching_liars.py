@@ -148,8 +148,9 @@ class SearchingLiars:
         heights[:, 1] += shifts[heights[:, 0], 2]
         positions[:, 1:] += shifts[positions[:, 0]]
         points = report.points + np.rint(detours[seconds] * MILLI).astype(np.int64)
-        changes = {"points": points, "heights": heights, "positions": positions}
-        return dataclasses.replace(report, ranges=ranges, **changes)
+        return dataclasses.replace(
+            report, ranges=ranges, points=points, heights=heights, positions=positions
+        )
 
     def _measure_harm(self, fused: Fused) -> float:
         """Return the greatest error ÷ level among the honest drones."""

@@ -4,7 +4,6 @@ import contextlib
 import functools
 import io
 import pkgutil
-import sys
 from collections.abc import Iterator
 from typing import Any, BinaryIO
 
@@ -13,9 +12,7 @@ from tmesh.support.errors import InvalidInput
 #: Recorders write chunks of about 1 MiB, or of one larger message.
 MAX_CHUNK_BYTES = 256 << 20
 
-_ZSTD = "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
-
-_MODULES = {"bz2": "bz2", "gzip": "gzip", "lz4": "lz4.frame", "zstd": _ZSTD}
+_MODULES = {"bz2": "bz2", "gzip": "gzip", "lz4": "lz4.frame", "zstd": "compression.zstd"}
 
 _MAGICS = {"gzip": b"\x1f\x8b", "zstd": b"\x28\xb5\x2f\xfd"}
 

@@ -66,7 +66,7 @@ class Container:
             yield
         except InvalidInput:
             raise
-        except (EOFError, KeyError, ValueError, struct.error):
+        except EOFError, KeyError, ValueError, struct.error:
             self.is_damaged = True
 
 

@@ -79,7 +79,7 @@ def convert_field(field: Any, kind: str, tolerance_degrees: float) -> Evidence:
         return Attitude(convert_quaternion(field), tolerance_degrees)
     try:  # as in `tmesh ros`, a string is a label, or weights as JSON
         weights = json.loads(field) if field.lstrip().startswith("{") else field
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise InvalidInput("the weights are no valid JSON") from None
     return Choice(weights)
 

@@ -98,7 +98,7 @@ def build_map(testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diag
     in_order = sorted(rejected, key=lambda pair: (pair[0], isinstance(pair[1], str), pair[1]))
     return atlas, Diagnostics(
         pruned=tuple(in_order),
-        entropy=float(entropies.sum() / max(np.count_nonzero(linked), 1)) / 2**core.f,
+        entropy=float(entropies.sum() / max(int(np.count_nonzero(linked)), 1)) / 2**core.f,
         links=tuple(zip(*keys[kept.ends], strict=True)),
         trace=tuple(trace),
         spoofed=tuple(keys[spoofed]),

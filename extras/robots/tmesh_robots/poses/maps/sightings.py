@@ -3,7 +3,7 @@
 import dataclasses
 import reprlib
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import numpy.typing as npt
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from scipy.spatial.transform import RigidTransform
 
 #: What a robot sees: an agent by its number, or a landmark by its name.
-Key: TypeAlias = int | str
+type Key = int | str
 
 MAX_SIGHTINGS = 64
 

@@ -7,7 +7,7 @@ import bisect
 import math
 from collections.abc import Callable
 from operator import attrgetter
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -31,8 +31,6 @@ MAX_PENDING = 512
 MAX_MOUNT_METRES = 10
 
 _BY_TIME = attrgetter("time")
-
-ResultT = TypeVar("ResultT")
 
 
 class _Sample(NamedTuple):
@@ -159,7 +157,7 @@ class TransformBuffer:
         return line
 
 
-class TransformQueue(Generic[ResultT]):
+class TransformQueue[ResultT]:
     """Holds measurements until their TF arrives. `warn` gets the reason for each that expires."""
 
     def __init__(self, warn: Callable[[str], None]) -> None:
@@ -194,7 +192,7 @@ def read_stamp(message: Any) -> int:
     try:
         stamp = getattr(message, "header", message).stamp
         return int(stamp.sec) * 10**9 + int(stamp.nanosec)
-    except (AttributeError, TypeError, ValueError):
+    except AttributeError, TypeError, ValueError:
         return 0
 
 

@@ -128,7 +128,7 @@ def describe_chart(chart: Chart) -> dict[str, Any] | None:
 def _parse_report(digits: Any) -> TrailReport:
     try:
         reader = Reader(bytes.fromhex(digits))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise InvalidInput("report: it is not hexadecimal") from None
     report = read_trail(reader)
     reader.check_end()

@@ -2,7 +2,7 @@
 
 import dataclasses
 import itertools
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -27,7 +27,7 @@ from tmesh_robots.poses.trails.tracking.tick import run_tick
 _SMALL_GROUP_REACH = 4
 
 #: An estimate, with the new state if the checkpoint advances.
-Outcome: TypeAlias = tuple[SwarmEstimate, Ensemble | None]
+type Outcome = tuple[SwarmEstimate, Ensemble | None]
 
 
 class FusionTask(NamedTuple):

@@ -13,7 +13,7 @@ gateware. Numbers are negated by the bitwise complement ~x, which is cheaper in 
 import dataclasses
 import itertools
 from collections.abc import Sequence
-from typing import Generic, Protocol, Self, TypeVar
+from typing import Protocol, Self
 
 import numpy as np
 
@@ -26,14 +26,11 @@ from tmesh.core.tensor.golden.cordic import CordicFormat
 STEPS = {2: (1, 1), 4: (10, 11)}
 
 
-class _Invertible(Protocol):
+class Invertible(Protocol):
     def __invert__(self) -> Self: ...
 
 
-W = TypeVar("W", bound=_Invertible)
-
-
-class Units(Protocol[W]):
+class Units[W: Invertible](Protocol):
     """The eigensolver's arithmetic operations: `vector`, `rotate` and `butterfly`.
 
     The operands have the generic type `W`, so one algorithm serves two implementations. The
@@ -57,7 +54,7 @@ class Units(Protocol[W]):
         """Return a + b and a − b; with `halve`, return half of each."""
 
 
-class RoutingUnits(Units[W], Protocol[W]):
+class RoutingUnits[W: Invertible](Units[W], Protocol):
     """`Units` that can also choose by a sign, as the search for the greatest eigenvalue needs."""
 
     def route(self, a: W, b: W) -> tuple[W, W]:
@@ -115,7 +112,7 @@ class IntegerUnits:
 
 
 @dataclasses.dataclass(frozen=True)
-class _Turn(Generic[W]):
+class _Turn[W: Invertible]:
     """One unitary step in making a Hermitian matrix real and tridiagonal.
 
     If `indices` has one entry, the step shifts the complex phase of that row and column by `angle`.
@@ -134,7 +131,7 @@ def list_entries(n: int) -> list[tuple[int, int, int]]:
     return [(i, j, part) for j in range(n) for i in range(j + 1) for part in range(1 + (i < j))]
 
 
-def solve(
+def solve[W: Invertible](
     units: Units[W], entries: Sequence[W], n: int, steps: int, *, vectors: bool
 ) -> tuple[list[W], list[list[tuple[W, W]]]]:
     """Diagonalise a Hermitian n×n matrix with the operations of `units`.
@@ -149,7 +146,7 @@ def solve(
     return _solve(units, entries, n, steps, vectors)[:2]
 
 
-def solve_with_norm(
+def solve_with_norm[W: Invertible](
     units: Units[W], entries: Sequence[W], n: int, steps: int, *, vectors: bool
 ) -> tuple[list[W], list[list[tuple[W, W]]], W]:
     """Return the results of `solve`, and the norm of the entries that it left above the diagonal.
@@ -162,7 +159,7 @@ def solve_with_norm(
     return values, columns, rest[0] if rest else units.zero
 
 
-def _solve(
+def _solve[W: Invertible](
     units: Units[W], entries: Sequence[W], n: int, steps: int, vectors: bool
 ) -> tuple[list[W], list[list[tuple[W, W]]], list[W]]:
     diagonal, beside, turns = _reduce(units, dict(zip(list_entries(n), entries, strict=True)), n)
@@ -182,7 +179,7 @@ def _solve(
     return values, [_undo_reduction(units, real, turns) for real in columns], rest
 
 
-def solve_dominant(
+def solve_dominant[W: Invertible](
     units: RoutingUnits[W], matrix: dict[tuple[int, int], W]
 ) -> tuple[list[W], list[W]]:
     """Return a real symmetric 4×4 matrix's unsorted eigenvalues, and the greatest's eigenvector.
@@ -204,7 +201,7 @@ def solve_dominant(
     return values, v
 
 
-def _mark_greatest(units: RoutingUnits[W], values: list[W]) -> list[W]:
+def _mark_greatest[W: Invertible](units: RoutingUnits[W], values: list[W]) -> list[W]:
     """Return the unit vector that has its 1 at the greatest of four `values`."""
     maxima, half_gaps = [], []
     for k in (0, 2):
@@ -216,7 +213,7 @@ def _mark_greatest(units: RoutingUnits[W], values: list[W]) -> list[W]:
     return [*units.route(first, half_gaps[0]), *units.route(second, half_gaps[1])]
 
 
-def _reduce(
+def _reduce[W: Invertible](
     units: Units[W], x: dict[tuple[int, int, int], W], n: int
 ) -> tuple[list[W], list[W], list[_Turn[W]]]:
     """Make the Hermitian matrix `x` real and tridiagonal, by phases and plane rotations.
@@ -247,7 +244,7 @@ def _reduce(
     return [x[i, i, 0] for i in range(n)], [x[i, i + 1, 0] for i in range(n - 1)], turns
 
 
-def _diagonalise(
+def _diagonalise[W: Invertible](
     units: Units[W], diagonal: list[W], beside: list[W], steps: int
 ) -> tuple[list[W], list[list[W]], list[W]]:
     """Run `steps` Jacobi steps on a real symmetric tridiagonal 4×4 matrix.
@@ -282,7 +279,7 @@ def _diagonalise(
     return [*units.butterfly(upper, r0), *units.butterfly(lower, r1)], angles, [beta, delta]
 
 
-def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:
+def _accumulate[W: Invertible](units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:
     """Compute the eigenvectors of a real n×n matrix from the Jacobi rotations that diagonalised it.
 
     The rotations are applied in order to the identity matrix, whose columns are then returned.
@@ -299,7 +296,9 @@ def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]
     return columns
 
 
-def _undo_reduction(units: Units[W], real: list[W], turns: list[_Turn[W]]) -> list[tuple[W, W]]:
+def _undo_reduction[W: Invertible](
+    units: Units[W], real: list[W], turns: list[_Turn[W]]
+) -> list[tuple[W, W]]:
     """Convert an eigenvector of a Hermitian matrix's real tridiagonal form into one of the matrix.
 
     `real` is the given eigenvector. `turns` are the phase shifts and rotations that made the matrix

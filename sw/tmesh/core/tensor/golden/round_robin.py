@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from tmesh.core.tensor.golden.real_jacobi import Units, W
+    from tmesh.core.tensor.golden.real_jacobi import Invertible, Units
 
 Pair = tuple[int, int]
 
 
-def diagonalise(
+def diagonalise[W: "Invertible"](
     units: "Units[W]", diagonal: "Sequence[W]", beside: "Sequence[W]", steps: int, *, vectors: bool
 ) -> "tuple[list[W], list[list[W]], list[W]]":
     """Run `steps` Jacobi steps on the tridiagonal matrix with the superdiagonal `beside`.
@@ -68,14 +68,16 @@ def draw_pairs(n: int) -> Iterator[list[Pair]]:
         seats = [seats[0], seats[-1], *seats[1:-1]]
 
 
-def _rotate_pair(units: "Units[W]", a: "W", b: "W", angle: "W") -> "tuple[W, W]":
+def _rotate_pair[W: "Invertible"](units: "Units[W]", a: "W", b: "W", angle: "W") -> "tuple[W, W]":
     """Rotate (a, b) back by half of `angle`, unless both are known to be zero."""
     if a is units.zero and b is units.zero:
         return a, b
     return units.rotate(a, b, ~angle, halve=True)
 
 
-def _rotate_sides(units: "Units[W]", block: "list[W]", left: "W", right: "W") -> "list[W]":
+def _rotate_sides[W: "Invertible"](
+    units: "Units[W]", block: "list[W]", left: "W", right: "W"
+) -> "list[W]":
     """Rotate the rows of a 2×2 `block`, and then its columns: four CORDIC operations."""
     a, b, c, d = block
     a, c = _rotate_pair(units, a, c, left)
@@ -83,7 +85,9 @@ def _rotate_sides(units: "Units[W]", block: "list[W]", left: "W", right: "W") ->
     return [*_rotate_pair(units, a, b, right), *_rotate_pair(units, c, d, right)]
 
 
-def _rotate_parts(units: "Units[W]", block: "list[W]", left: "W", right: "W") -> "list[W]":
+def _rotate_parts[W: "Invertible"](
+    units: "Units[W]", block: "list[W]", left: "W", right: "W"
+) -> "list[W]":
     """Compute the same as `_rotate_sides`, in two CORDIC operations and four of the adder.
 
     A 2×2 matrix is the sum of a scaled rotation and a scaled reflection. The first turns by the

@@ -7,7 +7,6 @@ aligned load, and no shuffle is needed.
 
 import functools
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 import numpy as np
 
@@ -33,8 +32,6 @@ _SAFE_NORM = 0.99 * 2 * ONE
 #: The length of the result of `describe_tiles`.
 DESCRIPTION = 16 + 4
 
-_Index = TypeVar("_Index", int, Symbol)
-
 
 def describe_tiles(bits: Sequence[int]) -> list[int]:
     """Describe the tiles whose row and column have these four `bits` of the index, highest first.
@@ -45,7 +42,7 @@ def describe_tiles(bits: Sequence[int]) -> list[int]:
     return [*offsets, *(-1 << bit for bit in sorted(bits))]
 
 
-def list_offsets(strides: Sequence[_Index]) -> list[_Index]:
+def list_offsets[Index: (int, Symbol)](strides: Sequence[Index]) -> list[Index]:
     """List the offsets of a tile's numbers in `TILE_ORDER`, from the values of its four bits."""
     offsets = [strides[0] * 0]
     for stride in reversed(strides):

@@ -78,7 +78,7 @@ class GossipSmoother:
             members = np.empty(2 * len(links), np.int64)
             members = members[: _renumber_ends(pairs.reshape(-1), numbers, members)].copy()
             colours = colour_links(pairs, len(members))
-            order = sort_keys(colours, colours.max() + 1)
+            order = sort_keys(colours, int(colours.max()) + 1)
             links = links[order]
             pairs = pairs.T.take(order, axis=0)
             coloured = ColouredLinks(

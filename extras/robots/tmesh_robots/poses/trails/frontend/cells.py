@@ -7,13 +7,13 @@ import bisect
 import itertools
 import math
 from collections.abc import Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from tmesh_robots.poses.maps.sightings import MAX_METRES, Key
 from tmesh_robots.poses.trails.frontend.odometry import Keyframe, Odometry
 from tmesh_robots.poses.trails.messages.report import rotate
 
-Sample: TypeAlias = tuple[float, ...]
+type Sample = tuple[float, ...]
 
 #: The sorts of measurement. Heights and positions have the target 0.
 RANGES, SIGHTINGS, HEIGHTS, POSITIONS = range(4)

@@ -6,13 +6,13 @@ Units are seconds, metres and radians.
 """
 
 import math
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 #: x, y and z, and a unit quaternion w, x, y, z.
-Pose: TypeAlias = tuple[float, ...]
+type Pose = tuple[float, ...]
 
 #: A shift x, y, z, after a rotation about z by the fourth number.
-Frame: TypeAlias = tuple[float, float, float, float]
+type Frame = tuple[float, float, float, float]
 
 #: The least and the greatest tolerance for noise, in metres or radians.
 _MIN_NOISE, MAX_NOISE = 0.15, 0.5

@@ -21,4 +21,4 @@ def join_tables(*tables: Table) -> Table:
 
     NumPy would copy them field by field, which takes five to fifteen times as long.
     """
-    return np.frombuffer(bytearray().join(tables), tables[0].dtype)  # type: ignore[arg-type]
+    return np.frombuffer(bytearray().join(tables), tables[0].dtype)

@@ -11,7 +11,7 @@ import math
 import operator
 import struct
 from collections.abc import Mapping
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -38,7 +38,7 @@ NEVER = 1 << 48
 #: The bits of a slot's number. Two nodes and a side still fit beside them into an int64.
 SLOT_BITS = 34
 
-Readings: TypeAlias = Mapping[int, TrailReport]
+type Readings = Mapping[int, TrailReport]
 
 #: A robot's σ from its `Sensor` and `Drift`, in metres and radians.
 NOISE = define_record(

@@ -101,7 +101,8 @@ class Challenge:
         # An image that has slid half of the way back is refuted. A common shift does not count.
         rises = (np.array([found, start]) - poses)[:, :, Z]
         active = graph.group[:, None] & ~self._silent
-        left, whole = sum(own.max(axis=1, initial=-NEVER, where=active) for own in (rises, -rises))
+        up, down = (own.max(axis=1, initial=-NEVER, where=active) for own in (rises, -rises))
+        left, whole = up + down
         return bool(((costs <= params.margin) & (2 * left >= whole)).any())
 
     def list_two_sided(self, poses: FloatArray, newcomers: IntArray) -> IntArray:

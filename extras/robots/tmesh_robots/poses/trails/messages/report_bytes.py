@@ -112,7 +112,7 @@ def _encode_tail(trail: TrailReport, scale: bytes, delays: IntArray) -> bytes:
             parts[_HISTORY] = b"".join([int(number).to_bytes(_HISTORY_BYTES) for number in history])
         if any(trail.jump):
             parts[_JUMP] = _JUMP_FIELDS.pack(*trail.jump)
-    except (OverflowError, struct.error):
+    except OverflowError, struct.error:
         raise InvalidInput("a number of the trail is out of range") from None
     if np.count_nonzero(delays):
         parts[_DELAYS] = encode_series([delays])

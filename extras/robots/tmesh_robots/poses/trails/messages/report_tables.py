@@ -101,7 +101,7 @@ def check_tables(trail: TrailReport, extremes: Sequence[Sequence[int]]) -> None:
 def check_size(name: str, numbers: IntArray, most: int) -> IntArray:
     """Return `numbers`, which must lie within ±`most`."""
     if np.count_nonzero(np.abs(numbers) > most):  # quicker than both extremes
-        raise _blame_bounds(numbers.min(), numbers.max(), name, -most, most)
+        raise _blame_bounds(int(numbers.min()), int(numbers.max()), name, -most, most)
     return numbers
 
 

@@ -71,7 +71,7 @@ def tie_biases(
     links["radios"], links["rows"], links["deviation"] = radios, 1, rows["deviation"]
     last = framework.links[-1]  # all links have the same sum of gain and deviation
     links["gain"] = last["gain"] + last["deviation"] + to_logarithm(weight) - links["deviation"]
-    posts = max(POSTS, radios.max(initial=0) + 1 - len(framework.bodies))
+    posts = max(POSTS, int(radios.max(initial=0)) + 1 - len(framework.bodies))
     bodies = join_tables(framework.bodies, np.zeros(posts, relax.BODY))
     bodies["spring"] = bodies["mobility"][-posts:] = relax.OFF
     return Framework(bodies, join_tables(framework.links, links), join_tables(framework.rows, rows))
