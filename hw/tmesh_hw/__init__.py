@@ -16,3 +16,7 @@ The other packages are:
 
 The units for poses are in `tmesh_robots.hw`.
 """
+
+from tmesh_hw.signal_names import mend_tracer
+
+mend_tracer()
