@@ -119,7 +119,7 @@ def _draw_sweeps(config: CoreConfig, rng: np.random.Generator, count: int) -> It
     states, quads = config.tensor_states, config.tensor_operators * tensor.OPERATOR_QUADS
     for crowd, is_rotating in itertools.product((4, states), (False, True)):
         length = min(config.tensor_links, count if crowd == 4 else 6 * count)
-        links = rng.integers(0, [crowd, crowd, quads // 2, tensor.WEIGHTS], (length, 4))
+        links: IntArray = rng.integers(0, [crowd, crowd, quads // 2, tensor.WEIGHTS], (length, 4))
         links += [states - crowd, states - crowd, is_rotating * quads // 2, 0]
         if is_rotating:
             angles = rng.uniform(-np.pi, np.pi, (2, tensor.WEIGHTS))

@@ -158,7 +158,7 @@ def compiled[**P, R](
         from tmesh.support.kernel_compiler import KernelCompiler
 
         stop_interpreting()
-        settings = dict(_OPTIONS, nogil=nogil, _nrt=allocates)
+        settings: dict[str, Any] = _OPTIONS | {"nogil": nogil, "_nrt": allocates}
         while _new_callees:
             named, code, options = _new_callees.pop()
             numba.extending.overload(named, options, strict=False)(_offer(code))

@@ -232,7 +232,7 @@ def _report_blocks(
     if glitches:
         print("\n| an operation | pJ without delays | pJ with delays | factor |\n|---|--:|--:|--:|")
         for name, row in rows.items():
-            plain, factor = row["picojoule"], row["glitch_factor"]
-            assert isinstance(plain, float) and isinstance(factor, float)
-            print(f"| `{name}` | {plain:,.1f} | {plain * factor:,.1f} | {factor:.2f} |")
+            picojoule, factor = row["picojoule"], row["glitch_factor"]
+            assert isinstance(picojoule, float) and isinstance(factor, float)
+            print(f"| `{name}` | {picojoule:,.1f} | {picojoule * factor:,.1f} | {factor:.2f} |")
     return rows

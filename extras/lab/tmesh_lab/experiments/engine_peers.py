@@ -42,7 +42,7 @@ def plan_pairs_by_transfers(
 ) -> PlannedPeer:
     """Apply real transfer matrices in float32, to all independent pairs at once."""
     transfers, levels = build_transfers(u).T.astype(np.float32), _list_levels(pairs, len(states))
-    batches = [(np.ascontiguousarray(transfers[..., rows]), *ends) for rows, *ends in levels]
+    batches = [(np.ascontiguousarray(transfers[..., rows]), i, j) for rows, i, j in levels]
     start = np.vstack([np.ones(len(states)), bloch(states).T]).astype(np.float32, order="C")
 
     def run() -> Any:

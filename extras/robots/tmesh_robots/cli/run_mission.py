@@ -103,7 +103,9 @@ class _Scene:
             (logbook.robust_ekf_errors, _EKF),
         ):
             ends = np.array([points, points + errors[now, :, :2]])
-            axes.plot(*ends.transpose(2, 0, 1), markevery=[1], **dict(style, linewidth=0.6))
+            axes.plot(
+                *ends.transpose(2, 0, 1), markevery=[1], **dict[str, Any](style, linewidth=0.6)
+            )
         state = "recording the first trails" if now < FIRST_KEYFRAME else "no certified tick"
         if (row := self._find_tick(now)) is not None:
             certified = points + logbook.errors[row, :, :2]
@@ -121,13 +123,13 @@ class _Scene:
         )
         levels, own = logbook.levels[..., 0], logbook.level_errors[..., 0]
         for curve, style in (odometry, _ODOMETRY), (ekf, _EKF):
-            axes.plot(times[: now + 1], curve[: now + 1], **dict(style, marker=""))
+            axes.plot(times[: now + 1], curve[: now + 1], **dict[str, Any](style, marker=""))
         # The keyframes of an outage are NaN, and so break the curve.
         rows = [row for row in range(now + 1) if self._find_tick(row) in (row, None)]
         least = np.fmin.reduce(levels[rows], axis=1)
-        axes.fill_between(times[rows], least, **dict(LEVEL, linewidth=0))
+        axes.fill_between(times[rows], least, **dict[str, Any](LEVEL, linewidth=0))
         axes.plot(times[rows], levels[rows], ".-", color=GREEN, linewidth=0.8, markersize=2.5)
-        axes.plot(times[rows], own[rows], **dict(_TRACKER, markersize=1.5, linewidth=0.7))
+        axes.plot(times[rows], own[rows], **dict[str, Any](_TRACKER, markersize=1.5, linewidth=0.7))
         for start, end, label, colour in self._list_events():
             if start <= times[now]:
                 # A lie lasts, so it gets a strip above the other events.

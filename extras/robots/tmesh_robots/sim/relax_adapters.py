@@ -92,7 +92,7 @@ def _connect_stage(flow: Dataflow, block: Any, operands: Any, results: Any) -> N
     for group in operands.shape().members:
         for name in operands[group].shape().members:
             time = {"pulls": late, "motion": late_motion}.get(group, {}).get(name, 0)
-            flow.drive(time, [(block.i[group][name], *flow.enter(operands[group][name]))])
+            flow.drive(time, [(block.i[group][name], flow.enter(operands[group][name])[0])])
     for name in results.shape().members:
         time = times[name] if isinstance(block, RowResidual) else block.latency
-        flow.leave(block.latency, [(results[name], *flow.enter(block.o[name], time=time))])
+        flow.leave(block.latency, [(results[name], flow.enter(block.o[name], time=time)[0])])

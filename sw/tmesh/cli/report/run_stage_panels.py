@@ -2,7 +2,7 @@
 
 import dataclasses
 from functools import partial
-from typing import Self
+from typing import Any, Self
 
 import numpy as np
 from matplotlib import colormaps
@@ -197,7 +197,11 @@ def _draw_agents(axes: Axes, points: FloatArray, liars: BoolArray, size: float) 
     """Draw the honest agents last and smaller, so that both symbols show where they coincide."""
     for name, marked, scale in ("Byzantine agent", liars, 1.6), ("honest agent", ~liars, 1):
         if marked.any():
-            axes.plot(*points[marked].T, label=name, **dict(SYMBOLS[name], markersize=scale * size))
+            axes.plot(
+                *points[marked].T,
+                label=name,
+                **dict[str, Any](SYMBOLS[name], markersize=scale * size),
+            )
 
 
 def _draw_limit(axes: Axes, limit: float, name: str) -> None:

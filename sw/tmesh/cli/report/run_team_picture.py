@@ -107,7 +107,7 @@ def _make_figure(panels: int, inches: float) -> tuple[Figure, list[Axes]]:
     legend = [
         Line2D([], [], color=GREY, marker="^", linestyle="", label="an agent's north"),
         Line2D([], [], label="liar", **SYMBOLS["Byzantine agent"]),
-        Line2D([], [], label="link", **dict(SYMBOLS["link"], linewidth=1.5)),
+        Line2D([], [], label="link", **dict[str, Any](SYMBOLS["link"], linewidth=1.5)),
         Line2D([], [], label="radio split", **_BORDER),
         Line2D([], [], color=_TEAM_COLOURS[0], lw=8, alpha=0.3, label="certified team"),
     ]

@@ -258,10 +258,8 @@ class DatagramLink(Link):
         padding = self._trials[0] - len(words)
         trial = header._replace(position=header.position - padding)
         question = header._replace(kind=Kind.AGAIN, position=header.position + len(words))
-        words, last = (
-            np.concatenate([np.zeros((padding, *array.shape[1:]), array.dtype), array])
-            for array in (words, last)
-        )
+        words = np.concatenate([np.zeros((padding, *words.shape[1:]), words.dtype), words])
+        last = np.concatenate([np.zeros(padding, np.bool_), last])
         return encode_datagrams(trial, words, last) + encode_datagrams(question, *self._nothing)
 
     def _read(self, transport: Transport, words: Words, last: Bools, replies: memoryview) -> bytes:

@@ -28,7 +28,8 @@ HYPEREDGE_SIZE = 4
 INTERFERENCE_ROUNDS = 8
 ENTROPY_LIMIT = 0.02  # ε, in nat
 
-_HALF_SWAP = ((1 + 1j) * np.eye(4) + (1 - 1j) * SWAP) / 2  # √SWAP, which needs no rounding
+#: √SWAP, which needs no rounding.
+_HALF_SWAP = np.asarray(((1 + 1j) * np.eye(4) + (1 - 1j) * SWAP) / 2, np.complex128)
 _PROJECTOR = plan_interference(HYPEREDGE_SIZE)
 
 

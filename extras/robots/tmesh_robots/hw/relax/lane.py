@@ -62,8 +62,8 @@ class Lane(wiring.Component):
         m.submodules.kronecker = kronecker = RowSums(compact=self._compact)
         flow, loads_shift, unloads = Dataflow(m, platform), Signal(), Signal()
         loads = add_delays(m, self.loads, 1, reset_less=True, keep=1)[-1]  # to limit fan-out
-        flow.drive(mac.shift_time, [(loads_shift, *flow.enter(loads))])
-        flow.drive(self.latency, [(unloads, *flow.enter(self.unloads, shared=True))])
+        flow.drive(mac.shift_time, [(loads_shift, flow.enter(loads)[0])])
+        flow.drive(self.latency, [(unloads, flow.enter(self.unloads, shared=True)[0])])
         passing, motion = (Signal(MOTION, name=n, reset_less=True) for n in ("passing", "motion"))
         sums = Signal(SUMS, reset_less=True)
         m.d.sync += [passing.eq(self.i_motion), sums.eq(Mux(unloads, kronecker.o, self.i_sums))]

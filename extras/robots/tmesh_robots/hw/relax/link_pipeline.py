@@ -174,8 +174,8 @@ class LinkPipeline(wiring.Component):
         flow, sums = Dataflow(m, platform), Signal(formats.SUMS)
         for name in formats.MOTION.members:
             time = RowResidual.shift_time if name in RowResidual.late_members else 0
-            flow.drive(time, [(lanes[-1].i_motion[name], *flow.enter(motion[name]))])
-        flow.leave(Lane.latency, [(sums, *flow.enter(lanes[0].o_sums, time=Lane.latency))])
+            flow.drive(time, [(lanes[-1].i_motion[name], flow.enter(motion[name])[0])])
+        flow.leave(Lane.latency, [(sums, flow.enter(lanes[0].o_sums, time=Lane.latency)[0])])
         return sums
 
     def _reduce(

@@ -179,7 +179,7 @@ def _maximise_likelihood(
     free: BoolArray,
 ) -> _Peak:
     sources, sigmas = graph.factors["source"], {**guess, **start}
-    probes = np.random.default_rng(0).choice([-1.0, 1.0], (len(sources), _PROBES))
+    probes = np.random.default_rng(0).choice(np.array([-1.0, 1.0]), (len(sources), _PROBES))
     is_held = [graph.unchecked and name == "lasting" for name in sigmas]
     priors = np.where(is_held, _UNCHECKED_SPREAD, _PRIOR_SPREAD) ** -2
     weights = redundancies = np.ones(len(sources))

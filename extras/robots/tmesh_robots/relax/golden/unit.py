@@ -6,6 +6,7 @@ its last body; that link's loss is 0. The first row follows the memory's last.
 """
 
 from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 
@@ -73,7 +74,7 @@ class RelaxModel:
         lanes = self._config.relax_lanes
         count, first = order["last_body"] + 1, order["hypothesis"] & -lanes
         used = slice(first, first + lanes)
-        views = [
+        views: list[Any] = [
             np.moveaxis(memory[: count * lanes].reshape(count, lanes, *memory.shape[1:]), 1, -1)
             for memory in (self.coordinates, self.momenta, self.silenced)
         ]

@@ -22,7 +22,8 @@ def scatter_nodes(graph: FactorGraph, params: AcquisitionParams) -> FloatArray:
     draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
     spread = min(params.scatter_metres, MAX_POINT_UNITS * graph.unit / 4)
     positions = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
-    poses = np.concatenate([positions, draws[:, 3:], np.zeros_like(positions[:, :1])], axis=1)
+    columns = [positions, draws[:, 3:], np.zeros_like(positions[:, :1])]
+    poses: FloatArray = np.concatenate(columns, axis=1, dtype=np.float64)
     known, ends = graph.known, graph.ends[graph.relative_edges].T
     own, other = arcs = np.hstack([ends, ends[::-1]])
     means = np.bincount(graph.edge_of_residual, graph.residuals.lengths) / graph.sizes
