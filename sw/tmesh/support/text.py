@@ -3,6 +3,7 @@
 import json
 import logging
 import re
+from numbers import Number
 from typing import Any
 
 #: Controls beyond those that JSON escapes: the upper ones, line separators, overrides of the
@@ -27,6 +28,9 @@ _FIRST_JOINING = "\u0590"
 
 #: A spreadsheet runs a cell with this start as a formula. A signed number is harmless.
 _FORMULA = re.compile(r"\s*([=@]|[+-](?!\.?\d[\d.,]*([eE][+-]?\d+)?\Z))")
+
+#: Where the separator is the semicolon, a spreadsheet starts a cell after each, even within quotes.
+_INNER_FORMULA = re.compile(r';(?=[\s"]*[=@+-])')
 
 
 def escape_controls(text: str) -> str:
@@ -68,11 +72,13 @@ def format_json(value: object, indent: int | None = None) -> str:
 def protect_cell(cell: object) -> object:
     """Make a CSV cell safe to open in a spreadsheet or terminal.
 
-    Text that looks like a formula gets a leading apostrophe, and control characters are escaped.
+    An apostrophe precedes any text that looks like a formula, at the cell's start or after a
+    semicolon. Control characters, such as tabs, are escaped.
     """
-    if not isinstance(cell, str):
+    if cell is None or isinstance(cell, Number):
         return cell
-    return escape_controls(f"'{cell}" if _FORMULA.match(cell) else cell)
+    text = _INNER_FORMULA.sub(";'", str(cell))
+    return escape_controls(f"'{text}" if _FORMULA.match(text) else text)
 
 
 def start_logging() -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from tmesh.cli import main
 from tmesh.cli.report.bands import plot
+from tmesh.cli.report.fused_records import format_rows
 from tmesh.cli.report.watch import watched
 from tmesh.formats.tidy import write_runs
 from tmesh.support.text import escape_controls, format_json, protect_cell
@@ -44,9 +45,20 @@ def test_a_formula_gets_an_apostrophe(cell):
     assert protect_cell(cell) == f"'{cell}"
 
 
-@pytest.mark.parametrize("cell", ["-1.5e-3", "+2", "a=b", -1, None])
+@pytest.mark.parametrize("cell", ["-1.5e-3", "+2", "a=b", "a;b", -1, None])
 def test_other_cells_stay(cell):
     assert protect_cell(cell) == cell
+
+
+@pytest.mark.parametrize("separator", ",;\t")
+@pytest.mark.parametrize(
+    "cell", ["a;=1+1;", 'a;"=1+1";', "a; @SUM(A1)", "a;-1+2", "a\t=1", "a,+A1", "a\n=1", ["a;=1"]]
+)
+def test_no_separator_cuts_a_formula_out_of_a_cell(cell, separator):
+    write_runs(Path("runs.csv"), [{"first": cell, str(cell): cell}])
+    for text in Path("runs.csv").read_text("utf-8"), format_rows([[cell, 1, cell]]):
+        cells = [c for row in csv.reader(text.splitlines(), delimiter=separator) for c in row]
+        assert [c for c in cells if c.lstrip().startswith(("=", "@", "+", "-"))] == []
 
 
 def test_a_file_of_runs_holds_no_formula():
