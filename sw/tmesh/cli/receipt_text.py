@@ -1,5 +1,6 @@
 """Checks the file of a receipt for `tmesh verify`, and prints its transfer."""
 
+import contextlib
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from tmesh.node.members import Swarm
 from tmesh.payments import Receipt
 from tmesh.payments.receipts import DEMAND, MAX_RECEIPT_BYTES, is_receipt
 from tmesh.support.errors import InvalidCertificate, InvalidInput
-from tmesh.support.files import read_at_most
+from tmesh.support.files import decode_text, peek_bytes, read_at_most
 from tmesh.support.settings import within
 
 
@@ -25,18 +26,19 @@ def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
 
 def holds_receipt(path: Path) -> bool:
     """Tell whether a file starts like a receipt. A pipe is not read, since it cannot be rewound."""
-    try:
-        if not path.is_file():
-            return False
-        with path.open("rb") as file:
-            return is_receipt(_undo_hex(file.read(64)))
-    except OSError:
-        return False
+    return is_receipt(peek_bytes(path))
 
 
 def read_receipt(path: Path) -> Receipt:
-    """Read the receipt in a file, and check no vote. Raises `InvalidInput`."""
-    data = _undo_hex(read_at_most(path, MAX_RECEIPT_BYTES))
+    """Read a file with a receipt's bytes or their hexadecimal digits, and check no vote.
+
+    Raises `InvalidInput`.
+    """
+    data = read_at_most(path, MAX_RECEIPT_BYTES)
+    if not b"\x80" <= data[:1] < b"\xa0":  # an array of CBOR starts so, and no text does
+        text = decode_text(path, data)
+        with contextlib.suppress(ValueError):  # `Receipt.decode` refuses any other text
+            data = bytes.fromhex(text)
     with within(path):
         return Receipt.decode(data)
 
@@ -89,11 +91,3 @@ def _find_key(option: str, text: str, swarm: Swarm) -> bytes:
         f"--{option}: no member is called {text[:80]!r}; write an agent number or a HOST:PORT of "
         "the swarm file, or a public key's 64 digits"
     )
-
-
-def _undo_hex(data: bytes) -> bytes:
-    """Return the bytes of a file, which may be in the hexadecimal form of the socket."""
-    try:
-        return bytes.fromhex(data.decode())
-    except ValueError:
-        return data

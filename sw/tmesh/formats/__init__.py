@@ -5,7 +5,7 @@ of `workbook`, and `tables` parses it. `evidence` interprets it as measurements,
 the links of a mesh. `npz` reads NumPy archives. `tmesh_robots.poses` reads logs and bags.
 
 A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
-Whenever a reader has to guess, it records a note for the user.
+No reader guesses an encoding or a unit, and only the robots' logs may have a torn end.
 """
 
 from typing import TYPE_CHECKING

@@ -20,6 +20,9 @@ from tmesh.support.files import named
 
 _TABLE_NAME = re.compile(r"(?i).*\.(csv|tsv|txt|tum|dat|log|jsonl?|ndjson|xlsx|g2o|pyfg)(\.gz)?")
 
+#: In a folder, a file with such a name may hold prose or settings instead of a table.
+_ANY_CONTENT = re.compile(r"(?i)\.(txt|dat|log|json)(\.gz)?$")
+
 #: The name of a file, without endings such as ``.csv.gz``.
 _STEM = re.compile(r"(.+?)(\.[A-Za-z]\w{0,4})*")
 
@@ -47,17 +50,19 @@ def open_tables(
 
     An option applies to each table that has its column. Empty files are left out, and so are the
     files of a folder that hold no table; the tables' notes name them once all are read. Raises
-    `InvalidInput` for any other bad file, and for an option that fits no table.
+    `InvalidInput` for any other bad file, and for an option that fits no table. Only the robots'
+    logs are read with `needs_times`, and only they may be torn.
     """
     files, omissions = _list_files(paths)
     unmatched = dict.fromkeys([*options.rename, *options.where, *options.ignore])
     headers, errors = list[Table](), list[InvalidInput]()
     for path in files:
         try:
-            if (table := parse(path, read_text(path))) is None:
+            if (table := parse(path, read_text(path, may_be_torn=needs_times))) is None:
                 continue
         except InvalidInput as error:
-            if path in paths and not isinstance(error, EmptyTable):
+            is_table = path in paths or not _ANY_CONTENT.search(path.name)
+            if is_table and not isinstance(error, EmptyTable):
                 raise
             errors.append(error)
             continue

@@ -31,12 +31,9 @@ MEASUREMENT_LIMITS = Limits(512 << 20, 2_000_000, 24_000_000)
 SCENARIO_LIMITS = Limits(256 << 20, 2_000_000, 8_000_000)
 
 _GZIP_MAGIC, _ZIP_MAGIC = b"\x1f\x8b", b"PK\x03\x04"
-_UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 #: Padding between lines, or the end of a string of C. UTF-16 has a NUL after each letter instead.
 _HARMLESS_NULS = rb"(?m)^\0+|(?<=[^\0]{2})\0{1,64}(?=[,;\t\r\n])"
-
-_SAVE_AS_UTF8 = "save the table as CSV in UTF-8"
 
 #: The cause and the fix for files that hold no table, by their first bytes.
 _OTHER_FORMATS = {
@@ -55,6 +52,8 @@ class FileText(str):
     """The text of a file, with notes for the user on how it was decoded."""
 
     notes: Sequence[str] = ()
+    #: Whether a robot logged the file, so that its parser may leave out a torn row.
+    may_be_torn: bool = False
 
 
 def list_notes(text: str) -> list[str]:
@@ -62,54 +61,41 @@ def list_notes(text: str) -> list[str]:
     return list(text.notes) if isinstance(text, FileText) else []
 
 
-def read_text(path: Path | str, limits: Limits = MEASUREMENT_LIMITS) -> FileText:
-    """Read a user's file or pipe as text. Gzip is decompressed, and a workbook becomes CSV.
+def may_be_torn(text: str) -> bool:
+    """Tell whether `read_text` returned this text for a robot's log."""
+    return isinstance(text, FileText) and text.may_be_torn
 
-    Formats are detected by their first bytes, whatever the file's name. Raises `InvalidInput` if
-    the content is not text, or exceeds `limits`.
+
+def read_text(
+    path: Path | str, limits: Limits = MEASUREMENT_LIMITS, *, may_be_torn: bool = False
+) -> FileText:
+    """Read a user's file or pipe as UTF-8. Gzip is decompressed, and a workbook becomes CSV.
+
+    A pipe has no suffix, so the first bytes tell those two formats. Only a robot's log
+    `may_be_torn` by a power loss, and then gives its whole lines. Raises `InvalidInput` if the
+    content is no such text, or exceeds `limits`.
     """
-    path = Path(path)
+    path, notes = Path(path), list[str]()
     try:
         data, is_cut = read_at_most(path, limits.bytes), False
         if data.startswith(_GZIP_MAGIC):
-            data, is_cut = _decompress_gzip(path, data, limits.bytes)
-        content, notes = _decode(path, data, is_cut)
+            data, is_cut = _decompress_gzip(path, data, limits.bytes, may_be_torn)
+        for magics, (cause, fix) in _OTHER_FORMATS.items():
+            if data.startswith(magics):
+                raise blame_line(path, 1, cause, fix)
+        if data.startswith(_ZIP_MAGIC):
+            content, notes = convert_workbook(path, data)
+        else:
+            data = _remove_padding(data, is_cut, notes) if may_be_torn else data
+            content = decode_text(path, data)
     except InvalidInput as error:
         raise InvalidInput(escape_controls(str(error))) from None
     text = FileText(content)
-    text.notes = notes
-    if "\0" in text:
-        line = text.count("\n", 0, text.index("\0")) + 1
-        raise blame_line(path, line, "the text holds a NUL character", _SAVE_AS_UTF8)
+    text.notes, text.may_be_torn = notes, may_be_torn
     if text.count("\n", 0, -1) >= limits.lines:
         cause = f"the limit is {limits.lines:,} lines"
         raise blame_line(path, limits.lines + 1, cause, "split the file")
     return text
-
-
-def _decode(path: Path, data: bytes, is_cut: bool) -> tuple[str, list[str]]:
-    """Return the text of a file, with notes. Excel on Windows saves CSV in a code page."""
-    if data.startswith(_ZIP_MAGIC):
-        return convert_workbook(path, data)
-    for magics, (cause, fix) in _OTHER_FORMATS.items():
-        if data.startswith(magics):
-            raise blame_line(path, 1, cause, fix)
-    notes = list[str]()
-    if not data.startswith(_UTF16_MARKS):
-        data = _remove_padding(data, is_cut, notes)
-    elif (is_cut := is_cut or len(data) % 2 == 1) or data.endswith(b"\0" * 4):
-        whole = data.decode("utf-16", errors="ignore").encode()
-        data = _remove_padding(whole, is_cut, notes)
-    try:
-        return decode_text(path, data), notes
-    except InvalidInput:
-        # In a mix of UTF-8 and a code page, one name could have two spellings.
-        is_unicode = data.startswith(_UTF16_MARKS) or not data.decode(errors="ignore").isascii()
-        text = data.decode("cp1252", errors="replace")
-        if is_unicode or "\N{REPLACEMENT CHARACTER}" in text:
-            raise
-    note = f"the file is read as Windows-1252; if names look wrong, {_SAVE_AS_UTF8}"
-    return decode_text(path, text.encode()), [*notes, note]
 
 
 def _remove_padding(data: bytes, is_cut: bool, notes: list[str]) -> bytes:
@@ -140,7 +126,9 @@ def describe_cut(line: int) -> str:
     return f"the file is cut short in line {line}; only the part before is read"
 
 
-def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> tuple[bytes, bool]:
+def _decompress_gzip(
+    path: Path, data: bytes, max_bytes: int, may_be_torn: bool
+) -> tuple[bytes, bool]:
     """Return the content, and whether it is cut short. Padding after a cut would unpack to junk."""
     for packed in (data, data.rstrip(b"\0")):
         content, failure = bytearray(), None
@@ -154,11 +142,12 @@ def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> tuple[bytes, bo
             raise blame_file(path, f"over {max_bytes:,} bytes once decompressed; split the file")
         if failure is None:
             return bytes(content), False
-    if isinstance(failure, EOFError) and b"\n" in content:
+    if may_be_torn and isinstance(failure, EOFError) and b"\n" in content:
         return bytes(content), True
     raise InvalidInput(f"{path}: damaged gzip data ({failure}); copy the file again")
 
 
 def clean_cell(cell: str) -> str:
     """Strip a cell, replace no-break spaces, and normalise its Unicode to NFC."""
+    cell = cell.lstrip("\N{BYTE ORDER MARK}")  # each of several joined files has its own
     return unicodedata.normalize("NFC", cell.strip().replace("\N{NO-BREAK SPACE}", " "))

@@ -1,9 +1,10 @@
 """File helpers: the cache folder, atomic writes, and bounded reads of users' files."""
 
-import codecs
 import contextlib
 import errno
+import io
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -11,6 +12,8 @@ from pathlib import Path
 from typing import Protocol
 
 from tmesh.support.errors import FileError, InvalidInput, TMeshError
+
+SAVE_AS_UTF8 = 'save the file in UTF-8, which a spreadsheet calls "CSV UTF-8"'
 
 
 def locate_cache() -> Path:
@@ -162,24 +165,36 @@ def read_at_most(path: Path, most: int) -> bytes:
 
 
 def decode_text(path: Path, data: bytes) -> str:
-    """Decode a user's file to text with Unix line ends, and without a byte-order mark.
+    """Decode a user's file as UTF-8, to text with Unix line ends and without a byte-order mark.
 
-    A file that starts with UTF-16's byte-order mark is read as UTF-16. Any other file must be
-    UTF-8, because legacy code pages cannot be detected reliably.
-
-    Raises `InvalidInput` if a byte cannot be decoded. The message gives `path` and the line number.
+    Raises `InvalidInput`, with `path` and the line, for any other encoding. No reader guesses one,
+    because a wrong code page garbles names without an error.
     """
-    encoding = "UTF-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
-        return _unify_line_ends(data.decode(encoding).lstrip("\N{BYTE ORDER MARK}"))
+        text = io.TextIOWrapper(io.BytesIO(data), "utf-8-sig").read()
     except UnicodeDecodeError as error:
-        before = _unify_line_ends(data[: error.start].decode(encoding, errors="replace"))
-        line, cause = before.count("\n") + 1, f"byte {data[error.start]:#04x} is not {encoding}"
-        raise InvalidInput(f"{path}: line {line}: {cause}; save the file in UTF-8") from None
+        line = len(error.object[: error.start + 1].splitlines())
+        cause = f"byte {error.object[error.start]:#04x} is not UTF-8"
+    else:
+        if "\0" not in text:
+            return text
+        line = text.count("\n", 0, text.index("\0")) + 1
+        cause = "the text holds a NUL character, so it is damaged or not UTF-8"
+    raise InvalidInput(f"{path}: line {line}: {cause}; {SAVE_AS_UTF8}")
 
 
-def _unify_line_ends(text: str) -> str:
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+def peek_bytes(path: Path) -> bytes:
+    """Return the first bytes of a file, or those that its first hexadecimal digits stand for.
+
+    The digits count in any encoding, so that the file's own reader gets to refuse a wrong one. A
+    pipe gives nothing, since it cannot be rewound. Raises `FileError`.
+    """
+    if not path.is_file():
+        return b""
+    with named(path), path.open("rb") as file:
+        head = file.read(512)
+    digits = re.match(rb"(?:[0-9a-fA-F]{2})+", re.sub(rb"[\s\0\xbb-\xff]", b"", head))
+    return bytes.fromhex(digits[0].decode()) if digits else head
 
 
 def write_text(path: str | Path, text: str) -> None:

@@ -55,6 +55,16 @@ def verify(place, monkeypatch, capsys):
     return run
 
 
+def test_a_receipt_in_hexadecimal_is_read_in_utf_8_alone(place, verify):
+    digits = f"{(place / 'paid').read_bytes().hex()}\r\n"
+    for encoding in ("utf-8", "utf-8-sig"):
+        (place / "digits").write_bytes(digits.upper().encode(encoding))
+        assert verify("digits", 0) == verify("paid", 0)
+    for encoding in ("utf-16", "utf-16-le"):
+        (place / "digits").write_bytes(digits.encode(encoding))
+        assert "not UTF-8; save the file in UTF-8" in verify("digits", 2).err
+
+
 def test_a_receipt_meets_demands_by_number_address_or_key(verify):
     payer, payee, _ = Swarm.load("swarm.json").members
     for to, issuer in [(1, 0), (payee.address, payer.address), (payee.key.upper(), payer.key)]:

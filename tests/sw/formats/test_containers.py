@@ -1,4 +1,4 @@
-"""Tables in JSON, xlsx and Windows' code page, for each reader."""
+"""Tables in JSON, xlsx and a spreadsheet's CSV, for each reader."""
 
 import datetime
 import gzip
@@ -60,7 +60,9 @@ UNCOMPUTED = "<f>3/2</f><v />"
 FORMS = {
     "records": json.dumps(RECORDS),
     "indented records": json.dumps(RECORDS, indent=2, ensure_ascii=False),
-    "records from PowerShell": json.dumps(RECORDS, indent=4).replace("\n", "\r\n").encode("utf-16"),
+    "records from PowerShell": json.dumps(RECORDS, indent=4)
+    .replace("\n", "\r\n")
+    .encode("utf-8-sig"),
     "records with other keys": json.dumps(
         [{"y": -2, "ok": True} | RECORDS[0], RECORDS[1], {"agent": "cy"}]
     ),
@@ -116,10 +118,9 @@ REFUSALS = {
 
 
 @pytest.mark.parametrize("text", [LINES[:-9], json.dumps(RECORDS)[:-9]])
-def test_cut_json_gives_its_whole_records_and_a_note(tmp_path: Path, text: str) -> None:
-    table = read_evidence(write(tmp_path, text))
-    assert table.evidence == [Point([1.5, -2]), Point([0.25, 40])]
-    assert any("cut" in note for note in table.notes)
+def test_cut_json_is_refused(tmp_path: Path, text: str) -> None:
+    with pytest.raises(InvalidInput, match="this is no valid JSON"):
+        read_evidence(write(tmp_path, text))
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -157,10 +158,10 @@ def save_as(form: str, rows: list) -> str | bytes:
         )
     if form == "sheet":
         return save_workbook(rows, [["remarks"]])
-    return "".join(f"{';'.join(map(str, row))}\r\n" for row in rows).encode("cp1252")
+    return "".join(f"{';'.join(map(str, row))}\r\n" for row in rows).encode("utf-8-sig")
 
 
-@pytest.mark.parametrize("form", ["JSON", "sheet", "Windows-1252"])
+@pytest.mark.parametrize("form", ["JSON", "sheet", "CSV"])
 def test_a_scenario_reads_the_same_forms_with_their_notes(tmp_path: Path, form: str) -> None:
     noon, later = (datetime.datetime(2024, 1, 31, 12, 0, second) for second in (0, 20))
     rows = [["time", "source", "target"], [noon, "Zoë", "bo"], [later, "bo", "cy"]]
@@ -173,7 +174,7 @@ def test_a_scenario_reads_the_same_forms_with_their_notes(tmp_path: Path, form: 
     beliefs = load_beliefs(write(tmp_path, save_as(form, rows)), 2, 2)
     assert beliefs.probabilities.tolist() == [[1, 0], [0.25, 0.75]]
     for notes in (links.notes, beliefs.notes, read_evidence(tmp_path / "table").notes):
-        assert any(form in note for note in notes) == (form != "JSON")
+        assert any(form in note for note in notes) == (form == "sheet")
 
 
 def test_a_scenario_takes_titles_for_its_file(tmp_path: Path) -> None:

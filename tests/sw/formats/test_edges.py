@@ -63,10 +63,10 @@ RINGS = {
     "weights without a header": format_ring("", "{},{},0.{n}"),
     "ids of links": format_ring("id,i,j\n", "{k},{},{}"),
     "id and neighbour": format_ring("id,neighbour\n", "{},{}"),
-    "gzip and UTF-16": gzip.compress(format_ring("i\tj\r\n", "{}\t{}\r").encode("utf-16")),
+    "gzip and a byte-order mark": gzip.compress(
+        format_ring("i\tj\r\n", "{}\t{}\r").encode("utf-8-sig")
+    ),
     "two files joined": format_ring("a,b\n", "{},{}") + "a,b\n",
-    "cut short": format_ring("a,b\n", "{},{}") + "3",
-    "padded": format_ring("a,b\n", "{},{}") + "3,4" + "\0" * 99,
     "an invalid link": format_ring("i,j,valid\n", "{},{},1") + "3,44,0\n",
     "R": format_ring('"from" "to"\n', '"{n}" {} {}'),
     "SNAP": format_ring(
@@ -88,6 +88,12 @@ RINGS = {
 def test_every_form_gives_the_ring(read, form):
     links = read(RINGS[form])
     assert (links.to_array().tolist(), links.delivery) == ([list(pair) for pair in RING], None)
+
+
+@pytest.mark.parametrize(("end", "cause"), [("3", "ends at cell 1"), ("3,4\0\0", "holds a NUL")])
+def test_a_torn_list_is_refused(read, end, cause):
+    with pytest.raises(InvalidInput, match=f"line 7: .* {cause}"):
+        read(format_ring("a,b\n", "{},{}") + end)
 
 
 WRITERS = {

@@ -1,6 +1,5 @@
 """One table, in the forms in which people and programs save it."""
 
-import codecs
 import gzip
 from pathlib import Path
 
@@ -26,9 +25,8 @@ FORMS = {
     "Windows line ends": PLAIN.replace("\n", "\r\n"),
     "old Mac line ends": PLAIN.replace("\n", "\r"),
     "byte-order mark": PLAIN.encode("utf-8-sig"),
-    "UTF-16, little-endian": codecs.BOM_UTF16_LE + PLAIN.encode("utf-16-le"),
-    "UTF-16, big-endian": codecs.BOM_UTF16_BE + PLAIN.encode("utf-16-be"),
-    "Excel on Windows": SEMICOLONS.replace("\n", "\r\n").encode("cp1252"),
+    "two byte-order marks": f"\N{BYTE ORDER MARK}{PLAIN}".encode("utf-8-sig"),
+    "Excel on Windows": SEMICOLONS.replace("\n", "\r\n").encode("utf-8-sig"),
     "gzip": gzip.compress(PLAIN.encode()),
     "title": f"Field test, day 2\n{PLAIN}",
     "padded title": f"Field test,,\n,,\n{PLAIN}",
@@ -54,6 +52,14 @@ REFUSALS = {
     "line 1: this is a log of PX4; export its topics with ulog2csv": b"ULog\x01\x125\x01\0",
     "line 1: this is a log of ArduPilot": b"\xa3\x95\x80\x80YFMT\0",
     "line 4: byte 0xeb is not UTF-8": PLAIN.encode() + "Zoë,1,2\n".encode("cp1252"),
+    "line 2: byte 0xeb is not UTF-8; save the file in UTF-8": SEMICOLONS.encode("cp1252"),
+    "line 2: byte 0xa3 is not UTF-8": "label\rŁódź\r".encode("cp1250"),
+    "line 1: byte 0xff is not UTF-8": b"\xff\xfe" + PLAIN.encode("utf-16-le"),
+    "line 4: the text holds a NUL": PLAIN + "\0" * 512,
+    "line 3: this row ends at cell 2": PLAIN.removesuffix(",40\n"),
+    "line 3: a cell does not end properly": PLAIN.replace("40\n", '"4'),
+    "line 3: this row ends at cell 1": "time,x,y\n0,1,2\n0\n" + "0,1,2\n" * 30,
+    "damaged gzip data (Compressed file ended": gzip.compress(PLAIN.encode(), 0)[:-12],
     "line 2: byte 0x81 is not UTF-8": b"label\n\x81\n",
     "line 1: the text holds a NUL": "x,y\n1,2\n".encode("utf-16-le"),
     "damaged gzip data": gzip.compress(PLAIN.encode())[:-8] + b"bad sum!",

@@ -76,7 +76,6 @@ LOGS = {
     "JSON in an object": (read_points, '{"rows": [\n', '{{"time": {k}, "x": 0.5, "y": {n}}},'),
     "trails": (read_ranges, "time,agent,x,y,yaw,target,range\n", "{k},a,{k},0,0,pad,{n}"),
     "PyFG": (read_ranges, STEPS, "EDGE_RANGE {j} A{j} L0 {n} 0.01"),
-    "g2o": (read_graph, "", "EDGE_SE2 {k} {j} {n} 0 0 100 0 0 100 0 100"),
 }
 
 
@@ -133,7 +132,7 @@ def test_a_logger_may_start_again_in_the_same_file(name: str, start: str) -> Non
     assert LOGS[name][0](write("log", "".join([head, *rows])))[0] == NUMBERS
 
 
-@pytest.mark.parametrize("name", ["CSV", "TUM", "trails", "g2o", "PyFG", "JSON Lines"])
+@pytest.mark.parametrize("name", ["CSV", "TUM", "trails", "PyFG", "JSON Lines"])
 def test_a_whole_last_row_needs_no_line_end(name: str) -> None:
     head, rows = format_log(name)
     numbers, notes = LOGS[name][0](write("log", "".join([head, *rows]).rstrip()))
@@ -156,7 +155,16 @@ def test_a_comment_may_state_another_order_than_that_of_tum(comment: str, angle:
 
 
 def test_strings_of_c_may_keep_their_nul() -> None:
-    assert read_evidence(write("log", "agent,x,y\nann\0\0,1,2.5\0\n")).evidence == [Point([1, 2.5])]
+    [question] = read_log(write("log", "time,agent,x,y\n0,ann\0\0,1,2.5\0\n"))
+    assert (question.names, question.evidence) == (["ann"], [Point([1, 2.5])])
+
+
+def test_a_pose_graph_is_no_log_and_is_refused_if_it_is_cut() -> None:
+    *rows, last = (f"EDGE_SE2 {k} {k + 1} {n} 0 0 9 0 0 9 0 9" for k, n in enumerate(NUMBERS))
+    assert read_graph(write("log", "\n".join([*rows, "# a remark", last])))[0] == NUMBERS
+    for end in range(1, len(last)):
+        with pytest.raises(InvalidInput, match="line 6: the file is cut short"):
+            read_graph(write("log", "\n".join([*rows, last[:end]])))
 
 
 def test_names_may_start_like_comments() -> None:
@@ -305,15 +313,15 @@ def test_a_short_last_quaternion_counts_if_it_has_length_one(end: str, rows: int
 
 
 @pytest.mark.parametrize("title", ["room", "time"])
-@pytest.mark.parametrize(("end", "anchor"), [("b,0,12.25,3", [12.25, 3, 0]), ("b,0,12.2", None)])
-def test_a_last_anchor_needs_its_cells_but_no_line_end(title: str, end: str, anchor) -> None:
+def test_a_last_anchor_needs_its_cells_but_no_line_end(title: str) -> None:
     head, rows = format_log("trails")
-    write(
-        "anchors.csv", f"id,{title},x,y\npad,0,1.125,2.125\nd,0,5.125,4.125\nc,0,1.125,9.125\n{end}"
-    )
-    log = read_trails(write("log", "".join([head, *rows])), ReadOptions(anchors="anchors.csv"))
-    assert log.anchors.get("b") == anchor
-    assert ("cut short in line 5" in " ".join(log.notes)) == (anchor is None)
+    log, options = write("log", "".join([head, *rows])), ReadOptions(anchors="anchors.csv")
+    text = f"id,{title},x,y\npad,0,1.125,2.125\nd,0,5.125,4.125\nc,0,1.125,9.125\nb,0,12.25,3"
+    write("anchors.csv", text)
+    assert read_trails(log, options).anchors["b"] == [12.25, 3, 0]
+    write("anchors.csv", text[:-3])
+    with pytest.raises(InvalidInput, match="line 5: this row ends at cell 3"):
+        read_trails(log, options)
 
 
 @pytest.mark.slow
@@ -441,6 +449,14 @@ def test_a_folder_of_tables_names_each_file_that_it_leaves_out() -> None:
     [question] = read_log(["day/a.csv", "day/dead.csv", "day/b/../a.csv"])
     assert (question.names, "dead.csv" in " ".join(question.notes)) == (["day/a.csv"], True)
     assert main(["fuse", "day", "--every", "1", "--output", "day/a.csv"]) != 0
+
+
+@pytest.mark.parametrize("content", ["time,x,y\n0,3,4\n".encode("utf-16"), "time,x,y\n0,3,4,5\n"])
+def test_a_folder_does_not_lose_the_robot_of_a_bad_table(content: str | bytes) -> None:
+    write("day/a.csv", "time,x,y\n0,1,2\n")
+    write("day/b.csv", content)
+    with pytest.raises(InvalidInput, match=r"b\.csv: line"):
+        read_log("day")
 
 
 def test_a_note_names_the_column_whose_agents_would_merge() -> None:

@@ -24,12 +24,21 @@ FILES = [
 ]
 
 
-@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-16", "\r")])
+@pytest.mark.parametrize(("encoding", "newline"), [("utf-8-sig", "\r\n"), ("utf-8", "\r")])
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file[0])
 def test_a_byte_order_mark_changes_nothing(tmp_path, file, encoding, newline):
     name, text, read_value, expected = file
     (tmp_path / name).write_text(text, encoding=encoding, newline=newline)
     assert read_value(tmp_path / name) == expected
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file[0])
+def test_another_encoding_is_refused_with_the_way_to_save_it(tmp_path, file, encoding):
+    name, text, read_value, _ = file
+    (tmp_path / name).write_text(text, encoding=encoding)
+    with pytest.raises(InvalidInput, match=f"{name}: line .* not UTF-8; save the file in UTF-8"):
+        read_value(tmp_path / name)
 
 
 def test_a_dotted_key_in_quotes_means_the_same_as_without(tmp_path):

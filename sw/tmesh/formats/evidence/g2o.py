@@ -100,7 +100,7 @@ def read_graph(path: Path, text: str, max_sightings: int = 0) -> tuple[list[Edge
     records, edges = G2oRecords(path, has_points=is_map), []
     targets: dict[str, set[tuple[str, bool]]] = {}
     notes = list_notes(text)
-    for edge in read_records(text, records.read, notes):
+    for edge in read_records(path, text, records.read, notes):
         edges.append(edge)
         if edge.shape.rotation:
             targets.setdefault(edge.target, set())

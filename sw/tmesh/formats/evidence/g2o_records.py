@@ -15,7 +15,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.formats.messages import blame_line, quote_cell
 from tmesh.formats.tables.numbers import is_unit_length, parse_number
-from tmesh.formats.text import describe_cut
+from tmesh.formats.text import describe_cut, may_be_torn
 from tmesh.support.errors import InvalidInput
 
 
@@ -64,12 +64,12 @@ class Edge(NamedTuple):
 
 
 def read_records[Record](
-    text: str, read: Callable[[int, str, list[str]], Record | None], notes: list[str]
+    path: Path, text: str, read: Callable[[int, str, list[str]], Record | None], notes: list[str]
 ) -> Iterator[Record]:
     """Call `read` with the line, type and fields of each record of g2o or PyFG; yield its results.
 
     A last record without a line end was cut if it is malformed, or shorter than the one before of
-    its type. It then only adds to `notes`.
+    its type. In a robot's log it then only adds to `notes`, and otherwise raises `InvalidInput`.
     """
     lines, counts = re.sub(r"#.*", "", text).split("\n"), dict[str, int]()
     for line, record in enumerate(lines, 1):
@@ -80,9 +80,12 @@ def read_records[Record](
             if tag and not is_cut and (result := read(line, tag, fields)) is not None:
                 yield result
         except InvalidInput:
-            if not (is_cut := is_open):
+            if not (is_cut := is_open and may_be_torn(text)):
                 raise
         counts[tag] = len(fields)
+        if is_cut and not may_be_torn(text):
+            cause = "the file is cut short in this record"
+            raise blame_line(path, line, cause, "copy it again, or remove the line")
         if is_cut:
             notes.append(describe_cut(line))
 

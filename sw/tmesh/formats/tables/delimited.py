@@ -30,7 +30,14 @@ from tmesh.formats.tables.odd_rows import fit_rows
 from tmesh.formats.tables.records import is_json, split_records
 from tmesh.formats.tables.table import Column, Row, Table, measure_width
 from tmesh.formats.tables.times import has_times
-from tmesh.formats.text import MEASUREMENT_LIMITS, Limits, clean_cell, describe_cut, list_notes
+from tmesh.formats.text import (
+    MEASUREMENT_LIMITS,
+    Limits,
+    clean_cell,
+    describe_cut,
+    list_notes,
+    may_be_torn,
+)
 from tmesh.support.errors import InvalidInput
 
 MAX_COLUMNS, MAX_CELL_LETTERS = 4096, 4096
@@ -78,7 +85,10 @@ def parse_delimited(
     there are no data rows, or if they do not fit the header.
     """
     bare, notes = text if is_json(text) else strip_comments(text, has_names=True), list_notes(text)
-    separator, rows = split_table(path, bare, known_keys, MEASUREMENT_LIMITS, notes)
+    is_log = may_be_torn(text)
+    separator, rows = split_table(
+        path, bare, known_keys, MEASUREMENT_LIMITS, notes if is_log else None
+    )
     start = 0 if titles or is_json(text) else rows.index(find_header(rows, known_keys))
     header, body = rows[start], rows[start + 1 :]
     if not titles and (comment := _find_commented_header(text, rows, start, known_keys)):
@@ -95,7 +105,8 @@ def parse_delimited(
             notes.append(f"the data start in line {header.line}; the lines above it are skipped")
     elif start:
         notes.append(f"line {header.line} is the header; the lines above it are skipped")
-    table = build_table(path, header, body, separator, is_open(bare, rows[-1]))
+    is_open = rows[-1].line > bare.count("\n") and not is_json(text)
+    table = build_table(path, header, body, separator, may_be_torn=is_log, is_open=is_open)
     table.notes.extend(notes)
     return table
 
@@ -120,26 +131,23 @@ def _find_commented_header(
     return None
 
 
-def is_open(text: str, last: Row) -> bool:
-    """Tell whether the `last` row of a text has no line end."""
-    return last.line > text.count("\n") and not is_json(text)
-
-
 def split_table(
-    path: Path, text: str, known_keys: Set[str], limits: Limits, notes: list[str]
+    path: Path, text: str, known_keys: Set[str], limits: Limits, cuts: list[str] | None = None
 ) -> tuple[str, list[Row]]:
     """Detect the column separator of a file's `text`; return it with the non-empty rows.
 
-    `known_keys` are the expected column names, which help to detect the separator. Raises
-    `InvalidInput` if the text has no rows, has bad quoting, or exceeds a size limit.
+    `known_keys` are the expected column names, which help to detect the separator. Only with a
+    list for the notes on `cuts` is a torn row left out. Raises `InvalidInput` if the text has no
+    rows, has bad quoting, or exceeds a size limit.
     """
     if is_json(text):
-        separator, rows = ",", list(_clean_rows(path, split_records(path, text, notes), limits))
+        separator, rows = ",", list(_clean_rows(path, split_records(path, text, cuts), limits))
     else:
         text, end = _tidy_text(text), text.rfind("\n")
-        if end > 0 and text.count('"') % 2 and re.search(r'(^|[\t;|,])"[^"]*$', text[end + 1 :]):
+        is_quoting = end > 0 and re.search(r'(^|[\t;|,])"[^"]*$', text[end + 1 :])
+        if cuts is not None and is_quoting and text.count('"') % 2:
             text = text[: text.rfind("\n") + 1]
-            notes.append(describe_cut(text.count("\n") + 1))
+            cuts.append(describe_cut(text.count("\n") + 1))
         samples = {separator: _sample_rows(path, text, separator) for separator in _SEPARATORS}
         separator = max(samples, key=lambda mark: _score_separator(mark, samples[mark], known_keys))
         rows = list(split_rows(path, text, separator, limits))
@@ -160,11 +168,17 @@ def _tidy_text(text: str) -> str:
 
 
 def build_table(
-    path: Path, header: Row, body: Sequence[Row], separator: str, is_open: bool
+    path: Path,
+    header: Row,
+    body: Sequence[Row],
+    separator: str,
+    *,
+    may_be_torn: bool = False,
+    is_open: bool = False,
 ) -> Table:
     """Build a `Table` from a header and data rows, leaving out row-index columns.
 
-    The last row has no line end if `is_open`. Raises `InvalidInput` if the rows do not fit.
+    Raises `InvalidInput` if the rows do not fit. `fit_rows` describes the flags.
     """
     titles = tuple(header.cells)
     if separator == " " and has_row_names(header, body):
@@ -177,7 +191,7 @@ def build_table(
     table = Table(path, header.line, columns, body, separator, is_log=has_times(columns))
     if len(body) > 1 and _states_units(body[0], body[1]):
         table = _apply_units(table)
-    table = fit_rows(table, titles, is_open)
+    table = fit_rows(table, titles, may_be_torn, is_open)
     first_cells = zip(titles, table.rows[0].cells, strict=False)
     if any(cell and _INDEX_TITLE.fullmatch(title) for title, cell in first_cells):
         table.add_note(INDEX_SKIPPED)

@@ -20,16 +20,17 @@ _NUMBERED = re.compile(r"\D+\d+")
 _RECENT_ROWS = 20
 
 
-def fit_rows(table: Table, titles: Sequence[str], is_open: bool) -> Table:
+def fit_rows(table: Table, titles: Sequence[str], may_be_torn: bool, is_open: bool) -> Table:
     """Return the table with only the rows that fit its `titles`, and with notes on the others.
 
-    A repeated header, a comment and a cut last row are skipped, and so are a few torn rows of a
-    log. The last row has no line end if `is_open`. Raises `InvalidInput` for any other misfit, and
-    for a spreadsheet's totals.
+    Repeated headers and comments are skipped. A robot's log `may_be_torn`, and then loses its cut
+    last row, and the few rows that its logger's restarts tore. The last row has no line end if
+    `is_open`. Raises `InvalidInput` for any other misfit, and for a spreadsheet's totals.
     """
     if not table.rows:
         raise blame_emptiness(table.path, table.header_line, "no rows follow the header")
     width, rows = measure_width(Row(table.header_line, titles)), [*table.rows]
+    is_open &= may_be_torn
     if is_open and (len(rows) > 1 or table.is_log) and _is_cut(table, width):
         table.add_note(describe_cut(rows.pop().line))
     elif is_open and table.is_log and _is_short(table, width):
@@ -49,12 +50,13 @@ def fit_rows(table: Table, titles: Sequence[str], is_open: bool) -> Table:
             skipped.append(row.line)
         else:
             odd.append(row)
-    if odd and not (table.is_log and len(odd) < len(kept) and len(odd) <= max(2, len(kept) / 10)):
+    are_few = len(odd) < len(kept) and len(odd) <= max(2, len(kept) / 10)
+    if odd and not (may_be_torn and table.is_log and are_few):
         cause = f"this row ends at cell {len(odd[0].cells)}, the header at cell {width}"
         fix = f"fill each column, and quote cells that hold {table.separator!r}"
         raise table.blame_row(odd[0], cause, fix)
     if not kept:
-        return fit_rows(replace(table, rows=kept), titles, is_open)
+        return fit_rows(replace(table, rows=kept), titles, may_be_torn, is_open)
     if skipped:
         table.add_note(f"comments and repeated headers are skipped: {list_lines(skipped)}")
     if odd:

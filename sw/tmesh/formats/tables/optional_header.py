@@ -14,7 +14,6 @@ from tmesh.formats.tables.delimited import (
     count_known,
     find_header,
     has_row_names,
-    is_open,
     split_table,
 )
 from tmesh.formats.tables.numbers import MISSING, parse_share
@@ -35,8 +34,6 @@ class Grid:
     header: Row | None
     rows: Sequence[Row]
     notes: Sequence[str]
-    #: Whether the last row has no line end.
-    is_open: bool
 
     def promote_first_row(self) -> Self:
         """Return a copy in which the first data row has become the header."""
@@ -57,7 +54,7 @@ class Grid:
         elif header is None:
             numbers = range(1, measure_width(self.rows[0]) + 1)
             header = Row(self.rows[0].line, [f"#{number}" for number in numbers])
-        table = build_table(self.path, header, self.rows, self.separator, self.is_open)
+        table = build_table(self.path, header, self.rows, self.separator)
         if len(table.columns) < min_columns == measure_width(table.rows[0]):
             cells = [*header.cells, *[""] * min_columns][:min_columns]
             columns = [Column.from_title(position, cell) for position, cell in enumerate(cells)]
@@ -77,7 +74,7 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
     above the table starts with a number, since that suggests an incomplete data row.
     """
     bare, notes = strip_comments(text, has_names=False), list[str]()
-    separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS, notes)
+    separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS)
     first_full = 0 if is_json(text) else rows.index(find_header(rows, known_keys))
     for row in rows[:first_full]:
         if parse_share(row.cells[0]) is not None:
@@ -91,7 +88,7 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
         header = _find_commented_header(text, body[0], known_keys)
     if above:
         notes.append(f"the text up to line {above[-1].line} is skipped as a title")
-    return Grid(path, separator, header, body, notes, is_open(bare, rows[-1]))
+    return Grid(path, separator, header, body, notes)
 
 
 def is_counting(cells: Sequence[str]) -> bool:

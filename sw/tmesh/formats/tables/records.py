@@ -49,18 +49,18 @@ def is_json(text: str) -> bool:
     return bool(start and not _ABOVE_A_TABLE.match(text, start.start(1)))
 
 
-def split_records(path: Path, text: str, notes: list[str]) -> Iterator[tuple[int, list[str]]]:
+def split_records(path: Path, text: str, cuts: list[str] | None) -> Iterator[tuple[int, list[str]]]:
     """Yield the line and the cells of each row. Records get a header, and lists get none.
 
-    A text that is cut short gives its whole records, and adds to `notes`. Raises `InvalidInput` if
-    the text is no JSON, or holds no table.
+    With a list for the notes on `cuts`, a torn text gives its whole records. Raises `InvalidInput`
+    if the text is no JSON, or holds no table.
     """
     if len(text) > _LIMITS.bytes:
         cause = f"the limit for JSON is {_LIMITS.bytes:,} characters"
         raise blame_line(path, 1, cause, "save the table as CSV")
     try:
         bare = re.sub(f"(?m)^[ \t]*{_REMARK}", "", text)
-        yield from _tabulate(path, _find_records(path, bare, notes))
+        yield from _tabulate(path, _find_records(path, bare, cuts))
     except json.JSONDecodeError as error:
         cause = f"this is no valid JSON ({error.msg.removesuffix(' at').lower()})"
         raise blame_line(path, error.lineno, cause, f"correct column {error.colno}") from None
@@ -68,10 +68,12 @@ def split_records(path: Path, text: str, notes: list[str]) -> Iterator[tuple[int
         raise blame_line(path, 1, "the JSON is nested too deeply", _WRITE_RECORDS) from None
 
 
-def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Iterator[_Located]:
+def _decode_values(
+    path: Path, text: str, is_list: bool, torn: list[int] | None
+) -> Iterator[_Located]:
     """Decode the items of the list that is the whole `text`, or else its successive values.
 
-    A log in JSON Lines may go on after a torn record, whose line is then added to `torn`.
+    A log in JSON Lines may go on after a torn record, whose line is added to a list `torn`.
     """
     line, counted = 1, 0
 
@@ -97,7 +99,7 @@ def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Ite
             value, position = decoder.raw_decode(text, position)
         except json.JSONDecodeError:
             rest = _LINE_OF_A_LOG.match(text, position)
-            if is_list or not rest or len(torn) == _MAX_TORN:
+            if torn is None or is_list or not rest or len(torn) == _MAX_TORN:
                 raise
             torn.append(line)
             position = rest.end()
@@ -107,24 +109,24 @@ def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Ite
     raise blame_line(path, line, cause, "split the file")
 
 
-def _find_records(path: Path, text: str, notes: list[str]) -> list[_Located]:
+def _find_records(path: Path, text: str, cuts: list[str] | None) -> list[_Located]:
     is_list, values = text.lstrip().startswith("["), list[_Located]()
     torn = list[int]()
     try:
-        for value in _decode_values(path, text, is_list, torn):
+        for value in _decode_values(path, text, is_list, None if cuts is None else torn):
             values.append(value)
     except json.JSONDecodeError as error:
-        if not _STUB.fullmatch(text[error.pos :].strip()):
+        if cuts is None or not _STUB.fullmatch(text[error.pos :].strip()):
             raise
         if not values and not is_list and (start := re.search(r"\[\s*\{", text)):
             above = "\n" * text.count("\n", 0, start.start())
-            return _find_records(path, above + text[start.start() :], notes)
+            return _find_records(path, above + text[start.start() :], cuts)
         if not values:
             raise
-        notes.append(describe_cut(text.rstrip().count("\n") + 1))
+        cuts.append(describe_cut(text.rstrip().count("\n") + 1))
         is_list = True
-    if torn:
-        notes.append(f"records that are no valid JSON are skipped: {list_lines(torn)}")
+    if torn and cuts is not None:
+        cuts.append(f"records that are no valid JSON are skipped: {list_lines(torn)}")
     if is_list or len(values) != 1:
         return values
     [(line, document)] = values

@@ -10,7 +10,7 @@ from tmesh.consensus.streams.certificate import TICK_CERTIFICATE, TickCertificat
 from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.support import checks
 from tmesh.support.errors import InvalidCertificate, InvalidInput
-from tmesh.support.files import check_writable, named
+from tmesh.support.files import check_writable, named, peek_bytes
 
 #: The least bound on a recording's two files together.
 MIN_RECORD_BYTES = 10_000
@@ -53,8 +53,7 @@ class Recorder:
 
 def holds_ticks(path: Path) -> bool:
     """Tell whether a file is a recording, or a tick's certificate. A pipe is left unread."""
-    stem = _START[:-1]  # without the version, which `TickCertificate.decode` judges
-    return path.is_file() and _read_head(path).startswith((stem, stem.hex().encode()))
+    return peek_bytes(path).startswith(_START[:-1])  # `TickCertificate.decode` judges the version
 
 
 def read_certificates(file: io.BufferedReader) -> Iterator[TickCertificate]:
@@ -65,13 +64,18 @@ def read_certificates(file: io.BufferedReader) -> Iterator[TickCertificate]:
     if file.peek(1).startswith(_START[:1]):
         yield TickCertificate.decode(file.read(BYTES))
         return
-    for number, line in enumerate(iter(partial(file.readline, 2 * BYTES), b""), 1):
-        try:
-            yield TickCertificate.decode(bytes.fromhex(line.decode("ascii")))
-        except ValueError as error:
-            reason = error if isinstance(error, InvalidCertificate) else "it is not hexadecimal"
-            cause = "" if line.endswith(b"\n") else " (a kill may have cut it off)"
-            raise InvalidCertificate(f"line {number}{cause}: {reason}") from None
+    with io.TextIOWrapper(file, "utf-8-sig", "replace") as text:
+        for number, line in enumerate(iter(partial(text.readline, 2 * BYTES), ""), 1):
+            if "\0" in line or "\N{REPLACEMENT CHARACTER}" in line:
+                cause = "it is damaged or not UTF-8; save the file in UTF-8"
+                raise InvalidCertificate(f"line {number}: {cause}")
+            try:
+                if line.strip():
+                    yield TickCertificate.decode(bytes.fromhex(line))
+            except ValueError as error:
+                reason = error if isinstance(error, InvalidCertificate) else "it is not hexadecimal"
+                cause = "" if line.endswith("\n") else " (a kill may have cut it off)"
+                raise InvalidCertificate(f"line {number}{cause}: {reason}") from None
 
 
 def _read_head(path: Path) -> bytes:

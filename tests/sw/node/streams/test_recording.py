@@ -88,6 +88,20 @@ def test_ticks_are_recognised_in_both_forms_and_any_version_but_not_in_a_pipe(tm
     assert not holds_ticks(tmp_path / "pipe")
 
 
+def test_a_recording_may_be_saved_by_an_editor_on_windows_but_not_in_utf_16(tmp_path):
+    path, text = tmp_path / "ticks", 2 * LINE.decode() + "\n"
+    path.write_text(text, "utf-8-sig", newline="\r\n")
+    assert holds_ticks(path)
+    assert read_numbers(path) == [100, 100]
+    for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
+        path.write_text(text, encoding)
+        assert holds_ticks(path)
+        with pytest.raises(
+            InvalidCertificate, match=r"line 1: .* not UTF-8; save the file in UTF-8"
+        ):
+            read_numbers(path)
+
+
 def test_one_encoded_certificate_reads_like_a_recording(tmp_path):
     (path := tmp_path / "one").write_bytes(make_certificate().encoded)
     assert read_numbers(path) == [17]

@@ -9,7 +9,7 @@ from typing import Any
 
 from tmesh.formats.messages import quote_cell
 from tmesh.support.errors import InvalidInput
-from tmesh.support.files import named
+from tmesh.support.files import decode_text, read_at_most
 from tmesh_robots.poses.bags.compression import DamageError, detect_codec, load_codec
 from tmesh_robots.poses.bags.containers import BagChannel
 from tmesh_robots.poses.bags.messages import RANGE, TRANSFORMS
@@ -45,8 +45,7 @@ def compose_definition(name: str, paths: Sequence[Path]) -> str:
     for package, stem in needed:
         if own := [file for file in files if file.stem == stem]:
             file = max(own, key=lambda each: package in each.parts)
-            with named(file):
-                text = file.read_text("utf-8-sig", "replace")
+            text = decode_text(file, read_at_most(file, MAX_MESSAGE_BYTES))
             parts.append(f"{'=' * 80}\nMSG: {package}/{stem}\n{text}\n" if parts else f"{text}\n")
             used = re.findall(r"(?m)^\s*(?:(\w+)/(?:msg/)?)?([A-Z]\w*)", text)
             needed += sorted({(other or package, each) for other, each in used} - {*needed})

@@ -115,7 +115,7 @@ def _read_records(
             skips.add(INVALID, f"in {error}")
         return None
 
-    edges = list(read_records(text, read, notes))
+    edges = list(read_records(path, text, read, notes))
     note = f"records of other types are skipped: {list_names(sorted(skipped))}"
     return edges, times, notes + [note] * bool(skipped)
 
