@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from tmesh.cli.entry import is_output_lost
+from tmesh.cli.entry import Unmet, is_output_lost
 from tmesh.cli.node_text import (
     format_own_value,
     format_spread,
@@ -130,7 +130,8 @@ class Tracking:
 def verify_ticks(path: Path, swarm_path: Path, as_json: bool, backed: bool) -> None:
     """Check and print each certificate in a file, and then the tracks that they form.
 
-    With `backed`, an unbacked value fails.
+    With `backed`, an unbacked value fails. A tick's lone certificate, which is no recording, raises
+    `Unmet` unless it has a backed value.
     """
     swarm, printer, lineage = read_swarm(swarm_path), _TickPrinter(as_json), Lineage()
     for certificate in _read_ticks(path):
@@ -139,8 +140,12 @@ def verify_ticks(path: Path, swarm_path: Path, as_json: bool, backed: bool) -> N
         except InvalidCertificate as error:
             advice = f"it is false, or {swarm_path} is old or of another swarm"
             raise InvalidCertificate(f"tick {certificate.number}: {error}: {advice}") from None
-        if backed and not certificate.backed:
+        is_lone = path.stat().st_size == len(certificate.encoded)
+        if backed and not (certificate.backed or is_lone):
             raise InvalidCertificate(f"tick {certificate.number}: it is genuine, but not backed")
+        if is_lone and not (certificate.backed and certificate.value is not None):
+            reason = f"{path}: it is genuine, but has no backed value"
+            raise Unmet(reason, describe_certificate(certificate))
         lineage.add(certificate)
         printer.print_tick(describe_certificate(certificate))
     tracks = lineage.list_tracks()

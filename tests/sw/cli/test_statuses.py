@@ -1,5 +1,6 @@
 """The status 0 means that a script may act, and `--json` has an object for each end."""
 
+import contextlib
 import json
 import shutil
 
@@ -28,6 +29,17 @@ DECISIONS = {
 }
 
 
+async def certify_tick(nodes, resource, stating):
+    """Return a tick of all `nodes`, of which only the `stating` ones have evidence."""
+    with contextlib.ExitStack() as stack:
+        streams = [stack.enter_context(node.stream(resource, 5, max_age=60)) for node in nodes]
+        for stream in streams[: len(stating)]:
+            stream.update("east")
+        async for tick in streams[0]:
+            if (certificate := await tick.certificate()) and certificate.value:
+                return certificate
+
+
 @pytest.fixture(scope="module")
 def place(tmp_path_factory):
     place = tmp_path_factory.mktemp("statuses")
@@ -38,6 +50,8 @@ def place(tmp_path_factory):
         async with running(folders) as nodes:
             for name, decision in DECISIONS.items():
                 (place / name).write_bytes((await decide_all(nodes, *decision))[0].encoded)
+            for name, stating in ("tick", nodes), ("lonely tick", nodes[:1]):
+                (place / name).write_bytes((await certify_tick(nodes, name, stating)).encoded)
         shutil.copy(folders[0] / "swarm.json", place)
 
     decide()
@@ -75,6 +89,13 @@ def test_verify_succeeds_only_if_a_script_may_act(words, reason, capsys):
     fields = json.loads(capsys.readouterr().out)
     assert fields["resource"] == DECISIONS[words[0]][0]
     assert "error" not in fields if reason is None else reason in fields["error"]
+
+
+def test_a_lone_tick_must_be_backed_but_a_recording_need_not(place):
+    assert main(["verify", "tick"]) == 0
+    assert main(["verify", "lonely tick"]) == 1
+    (place / "recording").write_text((place / "lonely tick").read_bytes().hex() + "\n")
+    assert main(["verify", "recording"]) == 0
 
 
 @pytest.mark.parametrize(

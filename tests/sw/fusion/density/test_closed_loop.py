@@ -127,7 +127,9 @@ def test_exact_links_give_the_truth_to_a_hundredth_of_a_degree(graph):
     pairs = list_pairs(graph)
     rotations, truth = measure_links(pairs, noise=0)
     found = tmesh.find_frames(pairs, rotations)
-    assert found.backed
+    assert found.backed == (not nx.has_bridges(graph))
+    assert found.settled
+    assert not found.ambiguous
     assert found.granted.all()
     assert measure_rms(found.frames, truth) < 0.01
 

@@ -170,10 +170,11 @@ def test_frames_that_no_cycle_confirms_are_not_backed(agents):
     assert (inverted.backed, inverted.ambiguous) == (False, True)
 
 
-def test_a_ring_with_a_false_link_is_not_backed_but_a_chain_is():
+def test_a_ring_is_backed_unless_it_has_a_false_link():
     chain = dict.fromkeys(nx.path_graph(9).edges, 10)
-    assert tmesh.fuse(state_yaws(chain)).backed
-    assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180})).backed
+    assert tmesh.fuse(state_yaws(chain)).verdict.backed
+    assert tmesh.fuse(state_yaws(chain | {(0, 8): 80})).backed
+    assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180})).verdict.backed
 
 
 def test_a_trace_changes_nothing_else():

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_groups
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh_robots.poses.maps.survey import MapSurvey
@@ -22,7 +22,7 @@ class Poll:
         )
         first, offsets = np.nonzero(np.arange(RECIPE.max_peers) < sizes[self._groups, None])
         starts, sizes = self._starts[self._groups[first]], sizes[self._groups[first]]
-        second: IntArray = starts + (first - starts + offsets) % sizes
+        second = starts + np.remainder(first - starts + offsets, sizes)
         self._first, self._second, self._peaks = first, second, survey.peaks[rows]
         # Each peer judges by its own noise, or a vague sighting would win by agreeing with all.
         self._limits = 2 * RECIPE.sighting_limit * self._peaks[second]
