@@ -151,3 +151,9 @@ def clean_cell(cell: str) -> str:
     """Strip a cell, replace no-break spaces, and normalise its Unicode to NFC."""
     cell = cell.lstrip("\N{BYTE ORDER MARK}")  # each of several joined files has its own
     return unicodedata.normalize("NFC", cell.strip().replace("\N{NO-BREAK SPACE}", " "))
+
+
+def fold_name(name: str) -> str:
+    """Reduce a name to a form without case, Unicode variants, repeated spaces or a leading mark."""
+    words = unicodedata.normalize("NFKC", name).casefold().split()
+    return re.sub(r"^[#%] ?(?=\w)", "", " ".join(words))

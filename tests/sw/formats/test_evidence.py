@@ -141,7 +141,6 @@ NOTES = {
     "angles are read as radians": "yaw\n3\n",
     "angles are read as degrees": "yaw\n-30\n",
     "'NA' is read as an abstention": "label\nEU\nNA\n",
-    "similar labels count separately: 'East', 'east'": "label\neast\nEast\n",
     "similar ids count separately: '01', '1'": "agent,label\n1,east\n01,east\n",
     "an agent with a single label": "agent,label,weight\na,east,0.6\n",
     "repeated measurements": "i,j,yaw\n0,1,0\n0,1,0\n1,0,0\n",

@@ -11,7 +11,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.evidence.choices import read_probabilities
 from tmesh.formats.evidence.layouts import AGENT_KEYS
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.tables.ids import read_name, sort_ids
+from tmesh.formats.tables.ids import check_names, read_name, sort_ids
 from tmesh.formats.tables.numbers import parse_share
 from tmesh.formats.tables.optional_header import is_counting, parse_grid
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
@@ -38,9 +38,9 @@ def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> BeliefTa
     not fit the numbers of `agents` and `outcomes`, repeats an id, or has invalid probabilities. The
     error names the line, the cause and the fix.
     """
-    table, has_header = split_belief_table(path, text, agents, outcomes)
+    table, has_header = _split_table(path, text, agents, outcomes)
     agent = find_agent_column(table, outcomes)
-    columns = choose_outcome_columns(table.drop_columns(filter(None, [agent])), outcomes)
+    columns = _choose_outcome_columns(table.drop_columns(filter(None, [agent])), outcomes)
     fix = "give each outcome a probability"
     read_weights = partial(read_probabilities, table, columns=columns, fix=fix)
     beliefs = read_agent_rows(table, agent, agents, read_weights)
@@ -49,11 +49,9 @@ def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> BeliefTa
     return beliefs
 
 
-def split_belief_table(
-    path: Path, text: str, agents: int, outcomes: int, known_keys: Sequence[str] = ()
-) -> tuple[Table, bool]:
-    """Split the text into cells, and tell whether it has a header. `known_keys` help to find it."""
-    grid = parse_grid(path, text, frozenset({*AGENT_KEYS, *known_keys}))
+def _split_table(path: Path, text: str, agents: int, outcomes: int) -> tuple[Table, bool]:
+    """Split the text into cells, and tell whether it has a header."""
+    grid = parse_grid(path, text, frozenset(AGENT_KEYS))
     # The header 0,1 of pandas is a distribution too. Only the number of rows tells it from data.
     is_from_pandas = len(grid.rows) == agents + 1 and is_counting(grid.rows[0].cells)
     if grid.header is None and (is_from_pandas or not any(map(_has_numbers, grid.rows))):
@@ -103,7 +101,7 @@ def find_agent_column(table: Table, outcomes: int) -> Column | None:
     return first or Column.from_title(0, "#1")
 
 
-def choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
+def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     """Choose the columns that hold the probabilities, one for each outcome.
 
     If the table has too many, drop the columns of text, then those with numbers outside 0 to 1.
@@ -111,7 +109,7 @@ def choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     """
     columns = table.columns
     if len(columns) > outcomes:
-        shares = {column: list_numbers(table, column) for column in columns}
+        shares = {column: _list_numbers(table, column) for column in columns}
         columns = [column for column in columns if shares[column]]
         bounded = [c for c in columns if all(0 <= share <= 1 for share in shares[c])]
         # If all probabilities are percentages, none of them is bounded.
@@ -123,7 +121,7 @@ def choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     return columns
 
 
-def list_numbers(table: Table, column: Column) -> list[float]:
+def _list_numbers(table: Table, column: Column) -> list[float]:
     """Return the numbers in a column, without its other cells."""
     shares = (parse_share(row.cells[column.position]) for row in table.rows)
     return [share for share in shares if share is not None]
@@ -142,6 +140,7 @@ def _sort_rows(table: Table, agent: Column) -> dict[str, Row]:
             cause = f"agent {quote_cell(name)} already has line {rows[name].line}"
             raise table.blame_row(row, cause, "keep one row for each agent")
     names = sort_ids(rows)
+    check_names(table, "ids", names)
     if names != [str(number) for number in range(len(names))]:
         table.add_note(f"the agents count from 0 in the order of their ids: {list_names(names)}")
     return {name: rows[name] for name in names}

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from tmesh.formats.evidence.layouts import Notation, TableLayout
 from tmesh.formats.messages import blame_line, quote_cell
-from tmesh.formats.tables.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
+from tmesh.formats.tables.ids import SPLIT_THE_ROWS, assign_rows, check_names, read_name
 from tmesh.formats.tables.numbers import (
     MISSING,
     NO_NUMBER,
@@ -75,7 +75,7 @@ def read_choices(
         read_group = _read_probability_columns
     questions = [read_group(group, layout) for group in groups]
     reports = (weights for choices in questions for weights in choices.values() if weights)
-    note_similar_names(table, "labels", (label for weights in reports for label in weights))
+    check_names(table, "labels", (label for weights in reports for label in weights))
     return questions
 
 

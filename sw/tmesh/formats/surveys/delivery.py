@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.numbers import check_percentages, parse_share
 from tmesh.formats.tables.table import Column, Table
 
 #: The share of delivered frames, by the numbers of sender and receiver.
@@ -61,6 +61,7 @@ def measure_delivery(table: Table, pairs: Sequence[tuple[int, int]]) -> Delivery
 
 
 def _read_shares(table: Table, column: Column) -> list[float]:
+    check_percentages(table, column)
     parse_once = functools.cache(parse_share)
     shares = []
     for row in table.rows:

@@ -69,8 +69,10 @@ def _name_fields(text: str, optional_titles: tuple[str, ...]) -> PlainEdges:
     """Give column titles to the records of a Matrix Market or KONECT edge list.
 
     The titles are ``source``, ``target`` and as many `optional_titles` as the first record has
-    further fields. Tabs become spaces, because both formats mix the two.
+    further fields. Tabs become spaces, because both formats mix the two. In both, a line that
+    starts with % is always a comment.
     """
     record = _FIRST_RECORD.search(text)
     width = max(2, len(record[0].split())) if record else 2
-    return PlainEdges(text.replace("\t", " "), ("source", "target", *optional_titles)[:width])
+    bare = re.sub(r"(?m)^[ \t]*%.*", "", text).replace("\t", " ")
+    return PlainEdges(bare, ("source", "target", *optional_titles)[:width])

@@ -20,7 +20,7 @@ from tmesh.formats.surveys.delivery import (
 from tmesh.formats.surveys.edge_columns import EDGE_KEYS, EdgeColumns, choose_edge_columns
 from tmesh.formats.surveys.edge_formats import simplify_format
 from tmesh.formats.tables.flags import find_flags
-from tmesh.formats.tables.ids import note_similar_names, read_ids, sort_ids
+from tmesh.formats.tables.ids import check_names, read_ids, sort_ids
 from tmesh.formats.tables.optional_header import Grid, parse_grid
 from tmesh.formats.tables.table import Table
 from tmesh.formats.tables.times import read_times
@@ -158,7 +158,7 @@ def _number_agents(
         fix = "write a name or a whole number, or remove the row"
         raise table.blame_row(table.rows[row], f"{cell} in column {title} names no agent", fix)
     names = sort_ids(filter(None, ids.values()))
-    note_similar_names(table, "ids", names)
+    check_names(table, "ids", names)
     places: dict[str | None, int] = {name: number for number, name in enumerate(names)}
     numbers = {cell: places[name] for cell, name in ids.items()}
     pairs = np.fromiter(map(numbers.__getitem__, cells), np.int64, len(cells)).reshape(-1, 2)

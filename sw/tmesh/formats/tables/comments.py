@@ -1,10 +1,14 @@
 """Finds the comments in a table's text, and the header that one of them may hold."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
+from tmesh.formats.messages import blame_line, quote_cell
 from tmesh.formats.tables.ids import SPREADSHEET_ERROR
-from tmesh.formats.tables.table import Row
+from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.records import is_json
+from tmesh.formats.tables.table import Row, Table, measure_width
+from tmesh.formats.tables.times import has_times
 from tmesh.formats.text import clean_cell
 
 #: A spreadsheet's error starts like a comment, and its row must not vanish.
@@ -23,16 +27,64 @@ _NUMBER_FIRST = re.compile(r'[ \t"]*[-+.]?\d')
 _SAMPLE_LINES = 100
 
 
-def strip_comments(text: str, has_names: bool) -> str:
-    """Empty the comments of a text. If it `has_names`, cells such as ``#7`` may be among them."""
-    if not any(mark in text for mark in ("#", "%", "//")):
-        return text
-    bare = MARKED_LINE.sub("", text)
-    lines = [*filter(None, bare[: 1 << 16].split("\n"))][-_SAMPLE_LINES:]
-    if has_names and 2 * sum(bool(_NUMBER_FIRST.match(line)) for line in lines) < len(lines):
-        bare = re.sub(f"(?m){_SPACED_MARK}.*", "", text)
-    mark = "# " if has_names else rf"{_HASH}(?![\da-fA-F]{{6}}\b)"
-    return re.sub(f"{_AFTER_NUMBERS}{mark}.*", r"\1", bare) if "#" in bare else bare
+def strip_comments(text: str, has_header: bool) -> tuple[str, dict[int, str]]:
+    """Empty the comments of a text; return it with the whole lines among them, by their numbers.
+
+    Unless most rows start with a number, a name such as ``#7`` may start one, and that line stays.
+    A table that `has_header` may have such names in its other columns too.
+    """
+    if not any(mark in text for mark in ("#", "%", "//")) or is_json(text):
+        return text, {}
+    lines = [*filter(None, MARKED_LINE.sub("", text[: 1 << 20]).split("\n"))][:_SAMPLE_LINES]
+    has_names = 2 * sum(bool(_NUMBER_FIRST.match(line)) for line in lines) < max(len(lines), 1)
+    comments, line, counted = dict[int, str](), 1, 0
+
+    def remove(match: re.Match[str]) -> str:
+        nonlocal line, counted
+        line, counted = line + text.count("\n", counted, match.start()), match.start()
+        comments[line] = match[0].strip()
+        return ""
+
+    bare = re.sub(f"(?m){_SPACED_MARK}.*" if has_names else MARKED_LINE, remove, text)
+    mark = "# " if has_header else rf"{_HASH}(?![\da-fA-F]{{6}}\b)"
+    return re.sub(f"{_AFTER_NUMBERS}{mark}.*", r"\1", bare) if "#" in bare else bare, comments
+
+
+def check_comments(table: Table, comments: Mapping[int, str]) -> None:
+    """Raise `InvalidInput` if one of a table's `comments` may be a row whose name has a mark."""
+    if not comments or has_times(column for column in table.columns if column.position == 0):
+        return
+    rows, titles = table.rows[:_SAMPLE_LINES], [column.title for column in table.columns]
+    width = max(column.position for column in table.columns) + 1 if titles else 0
+    numeric = {
+        place
+        for place in range(width)
+        if any(parse_share(row.cells[place]) is not None for row in rows)
+    }
+    for line, comment in comments.items():
+        is_spaced = re.match(_SPACED_MARK, comment)
+        if line == table.header_line or (is_spaced and line < table.header_line):
+            continue
+        words = comment[: 1 << 16].lstrip("#%/ ")
+        parts = words.split() if table.separator == " " else words.split(table.separator)
+        cells = [clean_cell(part.strip(' "')) for part in parts] or [""]
+        numbers = {place for place, cell in enumerate(cells) if parse_share(cell) is not None}
+        is_full = measure_width(Row(line, cells)) == width and cells != titles
+        if 0 in numbers and not cells[0].isdecimal():  # a measurement is no name
+            continue
+        if 0 in numeric - numbers and (is_spaced or width == 1):  # nor is a word among numbers
+            continue
+        has_numbers = (numeric & numbers) - {0} and (is_full or table.separator != " ")
+        if has_numbers or (is_full and numeric <= {0}):
+            cause = f"{quote_cell(comment)} may be a comment or a row of data"
+            raise blame_line(table.path, line, cause, "remove the line, or its first mark")
+
+
+def is_comment(row: Row, separator: str) -> bool:
+    """Tell whether a row that does not fit its table is only some words after a mark."""
+    has_numbers = any(parse_share(cell.lstrip("#%")) is not None for cell in row.cells)
+    is_text = (separator == " " or measure_width(row) == 1) and not has_numbers
+    return is_text and bool(MARKED_LINE.match(row.cells[0]))
 
 
 def split_comments(text: str, first_row: Row) -> Iterator[tuple[Row, bool]]:

@@ -13,10 +13,11 @@ import statistics
 from collections.abc import Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import islice, pairwise, zip_longest
+from operator import itemgetter
 from pathlib import Path
 
 from tmesh.formats.messages import blame_emptiness, blame_line
-from tmesh.formats.tables.comments import split_comments, strip_comments
+from tmesh.formats.tables.comments import check_comments, split_comments, strip_comments
 from tmesh.formats.tables.missing_header import (
     TRAJECTORY_TITLES,
     apply_titles,
@@ -32,6 +33,7 @@ from tmesh.formats.tables.table import Column, Row, Table, measure_width
 from tmesh.formats.tables.times import has_times
 from tmesh.formats.text import (
     MEASUREMENT_LIMITS,
+    SCENARIO_LIMITS,
     Limits,
     clean_cell,
     describe_cut,
@@ -84,7 +86,7 @@ def parse_delimited(
     Raises `InvalidInput` for bad quoting, or if the table exceeds a size limit. Also raises it if
     there are no data rows, or if they do not fit the header.
     """
-    bare, notes = text if is_json(text) else strip_comments(text, has_names=True), list_notes(text)
+    (bare, comments), notes = strip_comments(text, has_header=True), list_notes(text)
     is_log = may_be_torn(text)
     separator, rows = split_table(
         path, bare, known_keys, MEASUREMENT_LIMITS, notes if is_log else None
@@ -104,11 +106,67 @@ def parse_delimited(
         if len(body) < len(rows):
             notes.append(f"the data start in line {header.line}; the lines above it are skipped")
     elif start:
+        _refuse_earlier_table(path, rows[:start], header, known_keys)
         notes.append(f"line {header.line} is the header; the lines above it are skipped")
     is_open = rows[-1].line > bare.count("\n") and not is_json(text)
     table = build_table(path, header, body, separator, may_be_torn=is_log, is_open=is_open)
+    check_comments(table, comments)
     table.notes.extend(notes)
     return table
+
+
+def parse_titled(path: Path, text: str, title: re.Pattern[str]) -> Table | None:
+    """Parse the table whose header is the first row with a `title`, or return None without one.
+
+    That row may be a comment, as NumPy writes it. Raises `InvalidInput` as `parse_delimited` does.
+    """
+    if is_json(text):
+        samples = {",": split_table(path, text, set(), SCENARIO_LIMITS)[1]}
+    else:
+        unmarked = re.sub(r"(?m)^[ \t]*(#+|//) *", "", _tidy_text(text[:_SAMPLE_LETTERS]))
+        samples = {separator: _sample_rows(path, unmarked, separator) for separator in _SEPARATORS}
+    found = [_find_titled(rows, title, separator) for separator, rows in samples.items()]
+    if not any(found):
+        return None
+    _, separator, header = max(filter(None, found), key=itemgetter(0))
+    comments = dict[int, str]()
+    if is_json(text):
+        body = samples[separator][samples[separator].index(header) + 1 :]
+    else:
+        rest = "".join(text.split("\n", header.line)[header.line :])
+        bare, comments = strip_comments("\n" * header.line + rest, has_header=True)
+        body = list(split_rows(path, _tidy_text(bare), separator, SCENARIO_LIMITS))
+    table = build_table(path, header, body, separator)
+    check_comments(table, comments)
+    table.notes.extend(list_notes(text))
+    return table
+
+
+def _find_titled(
+    rows: Sequence[Row], title: re.Pattern[str], separator: str
+) -> tuple[tuple[int, ...], str, Row] | None:
+    """Return the score of a `separator`, itself, and the first of its `rows` with a `title`."""
+    stronger = _SEPARATORS[: _SEPARATORS.index(separator)]
+    for index, row in enumerate(rows):
+        places = [place for place, cell in enumerate(row.cells) if title.fullmatch(cell)]
+        # A separator must not cut the title out of a longer one, such as "cannot commit".
+        is_cut = any(mark in cell for mark in stronger for cell in row.cells) or (
+            separator == " " and measure_width(row) > measure_width(rows[-1])
+        )
+        if places and not is_cut:
+            cells = (cell for below in rows[index + 1 :] for cell in below.cells[places[0] :][:1])
+            numbers = sum(parse_share(cell) is not None for cell in cells)
+            return (numbers, separator != " ", len(row.cells)), separator, row
+    return None
+
+
+def _refuse_earlier_table(path: Path, above: Sequence[Row], header: Row, known: Set[str]) -> None:
+    """Raise `InvalidInput` if the rows `above` a header are no titles, but a table of its kind."""
+    keys = known & {Column.from_title(0, cell).key for cell in header.cells}
+    for row, below in pairwise(above):
+        if count_known(row.cells, keys) > 1 and len(row.cells) == len(below.cells):
+            cause = f"this header follows another table, which starts in line {row.line}"
+            raise blame_line(path, header.line, cause, "join them under one header")
 
 
 def _find_commented_header(

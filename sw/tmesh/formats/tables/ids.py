@@ -5,12 +5,12 @@ An id is a name or a whole number.
 
 import itertools
 import re
-import unicodedata
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 
-from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.messages import blame_line, list_names, quote_cell
 from tmesh.formats.tables.numbers import MISSING, parse_number
 from tmesh.formats.tables.table import Column, Row, Table
+from tmesh.formats.text import fold_name
 from tmesh.support.errors import InvalidInput
 
 #: The fix for a table that holds several questions.
@@ -108,19 +108,36 @@ def note_hidden_agents(table: Table, unused: Iterable[Column]) -> None:
             return
 
 
-def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:
-    """Add a warning to `table` if some `names` look alike, as ``East`` and ``east`` do.
+def explain_respelling(plural: str, names: Iterable[str]) -> tuple[str, str] | None:
+    """Return the cause and the fix if some `names` differ only as ``East`` and ``east`` do.
 
-    The comparison ignores case, Unicode form, spaces, leading zeros and an ending such as ``.0``.
-    `plural` is the warning's word for the names, such as "ids".
+    They may be one name or several, and either guess can change a majority.
     """
+    if not (alike := _list_alike(names, fold_name)):
+        return None
+    cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
+    return cause, "spell each in one way, or rename those that differ"
+
+
+def check_names(table: Table, plural: str, names: Iterable[str]) -> None:
+    """Raise `InvalidInput` if some `names` differ only in case, and note others that look alike.
+
+    `plural` is the message's word for the names, such as "ids".
+    """
+    names = set(names)
+    if refusal := explain_respelling(plural, names):
+        last = _list_alike(names, fold_name)[-1]
+        lines = (row.line for row in table.rows if last in row.cells)
+        raise blame_line(table.path, next(lines, table.header_line), *refusal)
+    if similar := _list_alike(names, lambda name: _PADDING.sub("", fold_name(name))):
+        table.add_note(f"similar {plural} count separately: {list_names(similar)}")
+
+
+def _list_alike(names: Iterable[str], simplify: Callable[[str], str]) -> list[str]:
     spellings: dict[str, list[str]] = {}
     for name in sorted(set(names)):
-        plain = unicodedata.normalize("NFKC", name).casefold()
-        spellings.setdefault(_PADDING.sub("", plain), []).append(name)
-    similar = [name for group in spellings.values() if len(group) > 1 for name in group]
-    if similar:
-        table.add_note(f"similar {plural} count separately: {list_names(similar)}")
+        spellings.setdefault(simplify(name), []).append(name)
+    return [name for group in spellings.values() if len(group) > 1 for name in group]
 
 
 def read_ids(cells: Set[str]) -> dict[str, str | None]:

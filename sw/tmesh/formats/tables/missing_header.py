@@ -19,13 +19,13 @@ from tmesh.support.errors import InvalidInput
 
 #: The titles that follow the stamp in `ros2 topic echo --csv`, by the number of a row's cells.
 _ECHOES = {
-    6: ",x,y,z",  # PointStamped
-    10: ",x,y,z,qx,qy,qz,qw",  # PoseStamped
-    11: ",,x,y,z,qx,qy,qz,qw",  # TransformStamped
+    6: "frame_id,x,y,z",  # PointStamped
+    10: "frame_id,x,y,z,qx,qy,qz,qw",  # PoseStamped
+    11: "frame_id,,x,y,z,qx,qy,qz,qw",  # TransformStamped
     18: ",status,,lat,lon,alt,...",  # NavSatFix
     40: ",qx,qy,qz,qw,orientation_covariance0,...",  # Imu
-    46: ",x,y,z,qx,qy,qz,qw,...",  # PoseWithCovarianceStamped
-    89: ",,x,y,z,qx,qy,qz,qw,...",  # Odometry
+    46: "frame_id,x,y,z,qx,qy,qz,qw,...",  # PoseWithCovarianceStamped
+    89: "frame_id,,x,y,z,qx,qy,qz,qw,...",  # Odometry
 }
 
 TRAJECTORY_TITLES = ("timestamp", "tx", "ty", "tz", "qx", "qy", "qz", "qw")
@@ -91,9 +91,11 @@ def apply_titles(
     row. Raises `InvalidInput` if the titles do not fit the first row.
     """
 
+    width = len(rows[len(rows) // 2].cells)
+
     def is_preamble(row: Row) -> bool:
         keys = {Column.from_title(0, cell).key for cell in row.cells if cell}
-        is_comment = _COMMENT.match(row.cells[0])
+        is_comment = _COMMENT.match(row.cells[0]) and len(row.cells) != width
         return bool(is_comment) or keys <= known_keys or is_header(row, rows[-_SAMPLE_ROWS:])
 
     body = [*dropwhile(is_preamble, rows[:-1]), rows[-1]]

@@ -48,6 +48,17 @@ def parse_share(cell: str) -> float | None:
     return number / 100 if number is not None and cell.endswith("%") else number
 
 
+def check_percentages(table: Table, column: Column) -> None:
+    """Raise `InvalidInput` if a column in percent has no number above 1.
+
+    A spreadsheet exports 90% as 0.9 under the same title, so the unit might be applied twice.
+    """
+    sizes = (parse_number(row.cells[column.position]) or 0 for row in table.rows)
+    if column.unit == "%" and 0 < max(sizes) <= 1:
+        cause = f"the numbers in column {quote_cell(column.title)} may be fractions or percentages"
+        raise table.blame_header(cause, "remove the unit from the title, or end each cell with %")
+
+
 def is_distribution(weights: Sequence[float], wholes: Sequence[float] = (1, 100)) -> bool:
     """Tell whether no weight is negative, and their sum is one of `wholes` but for rounding."""
     slack = min(_ROUNDING * len(weights), _MAX_SLACK)

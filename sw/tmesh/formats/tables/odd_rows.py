@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from tmesh.formats.messages import blame_emptiness, list_lines, quote_cell
-from tmesh.formats.tables.comments import MARKED_LINE
+from tmesh.formats.tables.comments import is_comment
 from tmesh.formats.tables.numbers import is_unit_length, parse_number
 from tmesh.formats.tables.table import Row, Table, measure_width
 from tmesh.formats.tables.times import is_time
@@ -46,7 +46,7 @@ def fit_rows(table: Table, titles: Sequence[str], may_be_torn: bool, is_open: bo
         # Under the header 0,1 of pandas, the row 0,1 is data.
         if fits and (row.cells != titles or titles[-1].isdecimal()):
             kept.append(row)
-        elif fits or MARKED_LINE.match(row.cells[0]):
+        elif fits or is_comment(row, table.separator):
             skipped.append(row.line)
         else:
             odd.append(row)

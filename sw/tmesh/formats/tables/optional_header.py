@@ -1,13 +1,13 @@
 """Parses tables that may have comments and no header, such as edge lists and matrices."""
 
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
 from typing import Self
 
 from tmesh.formats.messages import blame_line
-from tmesh.formats.tables.comments import split_comments, strip_comments
+from tmesh.formats.tables.comments import check_comments, split_comments, strip_comments
 from tmesh.formats.tables.delimited import (
     INDEX_SKIPPED,
     build_table,
@@ -34,6 +34,8 @@ class Grid:
     header: Row | None
     rows: Sequence[Row]
     notes: Sequence[str]
+    #: The lines that were left out as comments, by their numbers.
+    comments: Mapping[int, str]
 
     def promote_first_row(self) -> Self:
         """Return a copy in which the first data row has become the header."""
@@ -60,6 +62,7 @@ class Grid:
             columns = [Column.from_title(position, cell) for position, cell in enumerate(cells)]
             notes = [note for note in table.notes if note != INDEX_SKIPPED]
             table = replace(table, columns=columns, notes=notes)
+        check_comments(table, self.comments)
         table.notes.extend(self.notes)
         return table
 
@@ -73,7 +76,7 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
     Raises `InvalidInput` if the text is empty, too large or badly quoted. It also does if a line
     above the table starts with a number, since that suggests an incomplete data row.
     """
-    bare, notes = strip_comments(text, has_names=False), list[str]()
+    (bare, comments), notes = strip_comments(text, has_header=False), list[str]()
     separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS)
     first_full = 0 if is_json(text) else rows.index(find_header(rows, known_keys))
     for row in rows[:first_full]:
@@ -88,7 +91,7 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
         header = _find_commented_header(text, body[0], known_keys)
     if above:
         notes.append(f"the text up to line {above[-1].line} is skipped as a title")
-    return Grid(path, separator, header, body, notes)
+    return Grid(path, separator, header, body, notes, comments)
 
 
 def is_counting(cells: Sequence[str]) -> bool:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 from tmesh.formats.messages import blame_line, list_names, quote_cell
-from tmesh.formats.text import clean_cell
+from tmesh.formats.text import clean_cell, fold_name
 from tmesh.support.errors import InvalidInput
 
 #: The unit at the end of a title: any in brackets, or a common one after a space or underscore.
@@ -171,7 +171,7 @@ class Table:
     def keep_rows(self, column: Column, cell: str) -> Self:
         """Return a table of the rows whose text in `column` equals `cell`.
 
-        Raises `InvalidInput` if no row does.
+        Raises `InvalidInput` if no row does, or if a row spells that text in another case.
         """
         wanted = clean_cell(cell)
         rows = [row for row in self.rows if row.cells[column.position] == wanted]
@@ -179,6 +179,10 @@ class Table:
             present = list(dict.fromkeys(row.cells[column.position] for row in self.rows))
             cause = f"no row has {quote_cell(cell)} in column {quote_cell(column.title)}"
             raise self.blame_header(cause, f"choose among {list_names(present)}")
+        others = {row.cells[column.position] for row in self.rows} - {wanted}
+        if alike := sorted(other for other in others if fold_name(other) == fold_name(wanted)):
+            cause = f"column {quote_cell(column.title)} has both {list_names([wanted, *alike])}"
+            raise self.blame_header(cause, "spell each name in one way")
         return replace(self, rows=rows)
 
     def group_rows(self, columns: Sequence[Column]) -> dict[tuple[str, ...], Self]:

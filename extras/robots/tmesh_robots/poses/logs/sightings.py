@@ -25,8 +25,8 @@ from tmesh.formats.options import ReadOptions
 from tmesh.formats.sources import merge_notes
 from tmesh.formats.tables.ids import (
     SPLIT_THE_ROWS,
+    check_names,
     normalise_id,
-    note_similar_names,
     read_name,
     sort_ids,
 )
@@ -240,7 +240,7 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
         whole.append((table, columns))
         ends = [column.position for column in (columns.observer, columns.target) if column]
         ids = {row.cells[end] for row in table.rows for end in ends}
-        note_similar_names(table, "ids", ids - {""})
+        check_names(table, "ids", ids - {""})
         for cells, group in file._replace(table=table).split_rows().items():
             check_agents(group, [columns.observer])
             groups.setdefault(cells, []).append((group, columns))

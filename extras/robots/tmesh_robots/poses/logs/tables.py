@@ -15,7 +15,7 @@ from tmesh.formats.instants import MAX_ENTRIES
 from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.sources import merge_notes, name_robots
-from tmesh.formats.tables.ids import note_similar_names
+from tmesh.formats.tables.ids import check_names
 from tmesh.formats.tables.table import Table
 from tmesh_robots.poses.logs.assembly import build_log
 from tmesh_robots.poses.logs.entries import Entry
@@ -83,7 +83,7 @@ def read_tables(
     robots = {entry.robot for entry in entries if entry.sort == "odometry"}
     roster = build_roster(robots, options.radios if robots else {}, anchors)
     entries = _name_ends(entries, sheets, roster)
-    note_similar_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
+    check_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
     notes = [*merge_notes({table.path: table.notes for table in tables}), *roster.list_notes()]
     guessed = {
         (sheet.table.path, roster.name_end(peer)): column.title
