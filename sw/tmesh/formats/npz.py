@@ -14,7 +14,7 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats.evidence.beliefs import BeliefTable
 from tmesh.formats.surveys.edges import EdgeList, EdgeOptions
-from tmesh.formats.tables.times import align_times
+from tmesh.formats.tables.times import align_times, are_beyond_seconds
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import read_at_most
 
@@ -59,7 +59,9 @@ def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:
     times = None
     if rows.shape[1] == 3 and len(rows):
         _check_rows(path, "edges", rows[:, 0] >= 0, "has a time below 0")
-        times = align_times(rows[:, 0], None, options.seconds, notes.append)
+        if are_beyond_seconds(rows[:, 0]):
+            raise InvalidInput(f"{path}: edges: the times are too large for seconds; convert them")
+        times = align_times(rows[:, 0], "s", options.seconds, notes.append)
     names = [str(first_id + agent) for agent in range(agents)]
     return EdgeList(names, pairs.astype(np.int64), times, delivery=None, notes=notes)
 

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 import warnings
 import zipfile
 from collections.abc import Iterator
@@ -14,6 +15,9 @@ from tmesh.support.errors import InvalidInput
 
 #: The bytes of the unpacked workbook, and the rows and cells of the rectangle that a sheet fills.
 _MAX_BYTES, _MAX_ROWS, _MAX_CELLS = 32 << 20, 500_000, 4_000_000
+
+#: Text that a cell's format only displays.
+_LITERAL = re.compile(r'"[^"]*"|\\.')
 
 _SAVE_AS_CSV = "save the table as CSV"
 
@@ -73,7 +77,7 @@ def _open(data: bytes, *, computed: bool = False) -> Any:
 def _read_sheet(path: Path, data: bytes, sheet: Any) -> list[list[str]]:
     rows, formulas = [], []
     for line, cells in _list_rows(path, sheet):
-        rows.append([_format_value(cell.value) for cell in cells])
+        rows.append([_format_cell(cell) for cell in cells])
         formulas += [(line, place) for place, cell in enumerate(cells) if cell.data_type == "f"]
     # Without this second pass, a formula that was never computed would look like an abstention.
     results = dict(_list_rows(path, _open(data, computed=True)[sheet.title])) if formulas else {}
@@ -82,7 +86,7 @@ def _read_sheet(path: Path, data: bytes, sheet: Any) -> list[list[str]]:
         if cell.value is None and cell.data_type == "n":
             cause = f"the formula in {cell.coordinate} has no stored result"
             raise blame_line(path, line, cause, "open the file in a spreadsheet, and save it")
-        rows[line - 1][place] = _format_value(cell.value)
+        rows[line - 1][place] = _format_cell(cell)
     return rows
 
 
@@ -97,9 +101,14 @@ def _list_rows(path: Path, sheet: Any) -> Iterator[tuple[int, Any]]:
         yield line, cells
 
 
-def _format_value(value: object) -> str:
+def _format_cell(cell: Any) -> str:
+    """Write a duration or a percentage as it is shown, so that a title's unit cannot scale it."""
+    value = cell.value
     if isinstance(value, timedelta):
-        return repr(value.total_seconds())
+        minutes, seconds = divmod(value.total_seconds(), 60)
+        return f"{minutes // 60:.0f}:{minutes % 60:02.0f}:{seconds:09.6f}"
+    if type(value) in (int, float) and "%" in _LITERAL.sub("", cell.number_format):
+        return f"{value * 100:.15g}%"
     if isinstance(value, bool):
         return str(value).upper()
     return "" if value is None else str(value).replace("\r", "").replace("\n", " ")

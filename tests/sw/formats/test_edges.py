@@ -126,7 +126,7 @@ TRACES = {
     "decimal commas": format_ring("t;i;j\n", "{k}0,0;{};{}"),
     "milliseconds": format_ring("time_ms,i,j\n", "{k}0000,{},{}"),
     "Unix times": format_ring("time,i,j\n", "17000000{k}0,{},{}"),
-    "Unix nanoseconds": format_ring("stamp,i,j\n", "17000000{k}0000000000,{},{}"),
+    "Unix nanoseconds": format_ring("stamp_ns,i,j\n", "17000000{k}0000000000,{},{}"),
     "dates": format_ring("time,i,j\n", "2024-01-31 12:00:{k}0+01:00,{},{}"),
     "dates with points": format_ring("", "31.01.2024 12:00:{k}0;{};{}"),
     "day first": format_ring("time,i,j\n", "31/01/2024 12:00:{k}0,{},{}"),
@@ -175,6 +175,9 @@ def test_the_user_names_columns_that_could_mean_two_things(read):
 
 
 REFUSALS = {
+    "line 1: .* may be seconds or a spreadsheet's days": format_ring("t,i,j\n", "45365.{k},{},{}"),
+    "line 1: .* are too large for seconds": format_ring("t,i,j\n", "20000000000{k},{},{}"),
+    "line 3: column 't_ms' mixes numbers with dates": "t_ms,i,j\n0,0,1\n0:00:05,1,2\n0,3,4\n",
     "line 4: '#N/A' in column 'i' names no agent": "i,j\n0,1\n1,2\n#N/A,3\n3,4\n4,0\n",
     "line 1: '#REF!' in column '#1' names no agent": "#REF!,1\n1,2\n2,3\n3,4\n4,0\n",
     "line 6: 'NA' in column '#3' names no agent": format_ring("", "{k}0,{},{}") + "50,1,NA\n",
@@ -209,7 +212,6 @@ NOTES = {
     "the earliest time, 1700000000 s, is the start": TRACES["Unix times"],
     "the links first change at 10 s, when the run has ended": TRACES["no header"],
     "column 'step' is read as the time": TRACES["an unknown name for the time"],
-    "times are read as seconds; name a spreadsheet's": format_ring("t,i,j\n", "45365.{k},{},{}"),
     "each time has a single link": format_ring("", "{k},{},{}"),
 }
 

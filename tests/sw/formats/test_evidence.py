@@ -80,9 +80,9 @@ def test_numbers_follow_their_names(read: Read, text: str, options: dict, eviden
     [
         "w,x,y,z\n0.71,0,0,0.71\n",
         "qx,qy,qz,qw\n0,0,0.71,0.71\n",
-        "roll,pitch,yaw\n0,0,90\n",
-        "roll,pitch,yaw\n90,0,90\n",  # the roll comes first, and leaves x in place
-        f"yaw\n{math.pi / 2}\n",
+        "roll,pitch,yaw (deg)\n0,0,90\n",
+        "roll_deg,pitch_deg,yaw_deg\n90,0,90\n",  # the roll comes first, and leaves x in place
+        f"yaw_rad\n{math.pi / 2}\n",
         f"Yaw [rad]\n{2.5 * math.pi}\n",
     ],
 )
@@ -96,7 +96,7 @@ def test_a_quarter_turn_of_yaw_takes_x_to_y(read: Read, text: str) -> None:
     [
         ("yaw_deg\n2\n", {}),
         ("yaw\n2\n", {"angles": "degrees"}),
-        ("time,yaw\n0,2\n1,170\n2,171\n", {"where": {"time": "0"}}),
+        ("psi_cdeg\n200\n", {"rename": {"psi_cdeg": "yaw"}}),
     ],
 )
 def test_a_small_angle_can_be_in_degrees(read: Read, text: str, options: dict) -> None:
@@ -138,8 +138,6 @@ NOTES = {
     "index columns": ",x,y\n0,1,2\n",
     "columns not used: 'battery'": "x,y,battery\n1,2,3\n",
     "no column names the agents": "x,y\n1,2\n",
-    "angles are read as radians": "yaw\n3\n",
-    "angles are read as degrees": "yaw\n-30\n",
     "'NA' is read as an abstention": "label\nEU\nNA\n",
     "similar ids count separately: '01', '1'": "agent,label\n1,east\n01,east\n",
     "an agent with a single label": "agent,label,weight\na,east,0.6\n",
@@ -222,18 +220,15 @@ def test_longitudes_are_unwrapped_around_the_majority(
     "text",
     [
         "robot,yaw\na,1.5\nb,1.51\nc,1.49\nd,90\n",
-        "yaw\n1.5\n90\n",
-        "i,j,yaw\n0,1,90\n0,2,90\n0,3,90\n1,0,1\n2,0,1\n",  # one agent wrote most rows
+        "roll,pitch,yaw\n1.5,-2.5,4\n",
+        "yaw\n90\n91\n",
+        "i,j,yaw\n0,1,90\n0,2,90\n0,3,90\n1,0,1\n2,0,1\n",
     ],
 )
-def test_a_minority_does_not_decide_the_unit_of_angles(read: Read, text: str) -> None:
-    with pytest.raises(InvalidInput, match=r"the unit is unclear.*--angles"):
+def test_no_size_decides_the_unit_of_angles(read: Read, text: str) -> None:
+    with pytest.raises(InvalidInput, match=r"line 1: no unit is stated for .*--angles"):
         read(text)
     assert read(text, angles="radians").evidence
-
-
-def test_abstentions_have_no_say_in_the_unit_of_angles(read: Read) -> None:
-    assert "read as degrees" in read("yaw\n90\n91\n1\nNA\nNA\n").notes[0]
 
 
 @pytest.mark.parametrize(

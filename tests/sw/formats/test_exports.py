@@ -83,16 +83,18 @@ ATTITUDES = {
     f"1.5,{RADIANS},0\n",
     "ROS 1 with a gap": f"%time,field.header.frame_id,{name_parts('field.orientation.{}')}\n"
     + f"9,imu,{XYZW}\n\n" * 2,
+    "Crazyflie": "stabilizer.roll,stabilizer.pitch,stabilizer.yaw\n10,-20,130\n",
+    "PX4 with angles": f"timestamp,timestamp_sample,roll,pitch,yaw\n9,8,{RADIANS}\n",
     "textbook": f"agent,q0,q1,q2,q3\na,{WXYZ}\n",
     "aerospace": "drone,phi_deg,theta_deg,psi_deg\nd0,10,-20,130\n",
-    "Greek": f"ψ,θ,φ\n{','.join(reversed(RADIANS.split(',')))}\n",
-    "heading": "roll,pitch,heading\n10,-20,130\n",
+    "Greek": f"ψ (rad),θ,φ\n{','.join(reversed(RADIANS.split(',')))}\n",
+    "heading": "roll,pitch,heading_deg\n10,-20,130\n",
     "bank": "Heading (°),Pitch (°),Bank (°)\n130,-20,10\n",
-    "theta as yaw": "roll,pitch,theta\n10,-20,130\n",
+    "theta as yaw": "roll,pitch,theta_deg\n10,-20,130\n",
     "a unit each": "roll_cdeg,pitch (rad),yaw_mrad\n1000,-0.349066,2268.928\n",
     "units in capitals": "RollDeg,PitchDeg,YawDeg\n10,-20,130\n",
     "angles beside rates": f"{name_parts('gyro_{}', ['roll', 'pitch', 'yaw'])},"
-    f"{name_parts('imu_{}', ['roll', 'pitch', 'yaw'])}\n0,0,0,{RADIANS}\n",
+    f"{name_parts('imu_{}_rad', ['roll', 'pitch', 'yaw'])}\n0,0,0,{RADIANS}\n",
 }
 
 
@@ -130,8 +132,8 @@ def test_small_angles_of_ardupilot_are_degrees(titles: str, options: dict) -> No
 @pytest.mark.parametrize(
     ("text", "options"),
     [
-        ("roll,pitch,yaw_rate\n10,-20,5\n", {}),
-        ("roll,pitch,yaw,heading\n10,-20,5,5\n", {"ignore": ["yaw"]}),
+        ("roll,pitch,yaw_rate\n10,-20,5\n", {"angles": "degrees"}),
+        ("roll,pitch,yaw,heading\n10,-20,5,5\n", {"ignore": ["yaw"], "angles": "degrees"}),
         ("roll_deg,pitch_deg,yaw_rad\n10,-20,5\n", {"ignore": ["*_rad"]}),
     ],
 )
@@ -142,7 +144,11 @@ def test_a_tilt_stays_a_tilt(text: str, options: dict) -> None:
 
 @pytest.mark.parametrize(
     ("titles", "cells"),
-    [("roll,pitch,heading", "10,-20,130"), ("phi,theta,psi", RADIANS), (PX4, f"{WXYZ},0,0,0,0")],
+    [
+        ("roll_deg,pitch,heading", "10,-20,130"),
+        ("phi,theta,psi_rad", RADIANS),
+        (PX4, f"{WXYZ},0,0,0,0"),
+    ],
 )
 def test_links_and_sightings_take_the_same_titles(titles: str, cells: str) -> None:
     link = read(f"source,target,{titles}\na,b,{cells}\n", one_sided=True).evidence[0].links[1]

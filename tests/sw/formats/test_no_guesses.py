@@ -1,12 +1,14 @@
 """A table gives the result that its author meant, or is refused with its cause."""
 
+from datetime import timedelta
 from pathlib import Path
 
+import openpyxl
 import pytest
 
 from tmesh import InvalidInput, Point
 from tmesh.formats import ReadOptions, read_edges, read_evidence, read_questions
-from tmesh.simulation.swarm.tables import load_beliefs
+from tmesh.simulation.swarm.tables import load_beliefs, load_commit_beliefs
 
 
 @pytest.fixture(autouse=True)
@@ -90,3 +92,77 @@ def test_groups_filters_and_links_that_differ_only_in_case_are_refused() -> None
         read_evidence(path, where={"site": "north"})
     with pytest.raises(InvalidInput, match="the ids 'B', 'b' differ only in case"):
         read_edges(write("source,target\na,b\nB,c\n"))
+
+
+@pytest.mark.parametrize(
+    ("title", "cells", "kind"),
+    [
+        ("frame_id,x,y,z", "1,2,3", "point"),
+        ("Frame,x,y", "1,2", "point"),
+        ("field.header.frame_id,field.point.x,field.point.y", "1,2", "point"),
+        ("frameId,dx,dy,dz", "1,2,3", "direction"),
+        ("reference frame,qw,qx,qy,qz", "1,0,0,0", "attitude"),
+    ],
+)
+def test_evidence_in_different_frames_is_refused(title: str, cells: str, kind: str) -> None:
+    same = f"agent,{title}\na,map,{cells}\nb,/map,{cells}\nc,,{cells}\n"
+    abstention = "d,odom" + "," * len(cells.split(","))
+    assert read_evidence(write(f"{same}{abstention}\n"), kind).frame == "map"
+    path, column = write(f"{same}d,odom,{cells}\n"), title.split(",")[0]
+    with pytest.raises(InvalidInput, match=f"line 5: .* frames 'map', 'odom'.* --ignore {column}"):
+        read_evidence(path, kind)
+    assert None not in read_evidence(path, kind, ignore=[column]).evidence
+
+
+@pytest.mark.parametrize("titles", ["frame_id,lat,lon", "child_frame_id,x,y", "airframe,x,y"])
+def test_the_name_of_a_sensor_or_body_is_no_frame_of_a_point(titles: str) -> None:
+    assert read_evidence(write(f"{titles}\na,1,2\nb,1,2\n")).evidence == [Point([1, 2])] * 2
+
+
+def test_each_question_may_have_its_own_frame() -> None:
+    path = write("item,frame_id,x,y\n1,map,1,2\n1,map,1,2\n2,odom,3,4\n")
+    assert [q.frame for q in read_questions(path, ReadOptions(by=["item"]))] == ["map", "odom"]
+
+
+def test_the_unit_of_a_bearing_says_nothing_about_a_yaw() -> None:
+    path = write("observer,target,range,bearing_deg,yaw\na,tag,2,90,0.5\n")
+    with pytest.raises(InvalidInput, match="no unit is stated for 'yaw'"):
+        read_evidence(path)
+    pose = read_evidence(path, angles="radians").evidence[0].seen["tag"]
+    assert [*pose.translation, pose.rotation.magnitude()] == pytest.approx([0, 2, 0, 0.5])
+
+
+def test_a_renamed_column_keeps_its_unit() -> None:
+    path = write("observer,target,echo_mm,bearing_deg\na,pad,2500,0\n")
+    for title, metres in {"range": 2.5, "range_mm": 2.5, "range_cm": 25, "range_m": 2500}.items():
+        [question] = read_questions(path, ReadOptions(rename={"echo_mm": title}))
+        assert question.evidence[0].seen["pad"] == pytest.approx([metres, 0, 0])
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("agent,yaw_deg\n,rad\na,1\n", "line 2: this row states another unit than the title"),
+        ("lat (gon),lon (gon)\n50,10\n", "line 1: .* have an unknown unit"),
+    ],
+)
+def test_an_unclear_unit_is_refused(text: str, cause: str) -> None:
+    with pytest.raises(InvalidInput, match=cause):
+        read_evidence(write(text))
+
+
+def test_small_angles_of_nmea_have_minutes_too() -> None:
+    path = write("lat,ns,lon,ew\n0030.000,S,00115.000,E\n")
+    assert read_evidence(path).evidence == [Point([-0.5, 1.25])]
+
+
+def test_a_title_does_not_scale_the_percentages_and_durations_of_a_workbook() -> None:
+    sheet = openpyxl.Workbook().active
+    sheet.append(["source", "target", "time (ms)", "belief (%)"])
+    sheet.append([0, 1, timedelta(0), 0.9])
+    sheet.append([1, 2, timedelta(seconds=90), 0.25])
+    sheet["D2"].number_format = sheet["D3"].number_format = "0%"
+    sheet.parent.save("book.xlsx")
+    assert read_edges("book.xlsx").times.tolist() == [0, 90]
+    beliefs = load_commit_beliefs(Path("book.xlsx"), agents=2)
+    assert beliefs.probabilities[:, 0] == pytest.approx([0.9, 0.25])

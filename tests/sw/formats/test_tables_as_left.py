@@ -251,7 +251,7 @@ def test_flags_judge_workbooks_json_links_and_sightings() -> None:
     assert (table.evidence, "not 'uav2'" in " ".join(table.notes)) == ([Point([1, 2]), None], True)
     fixes = [{"status": {"status": n}, "latitude": 47, "longitude": 8} for n in (0, -1)]
     assert read_evidence(write("log", json.dumps(fixes))).evidence == [Point([47, 8]), None]
-    write("log", "source,target,yaw,valid\na,b,1,1\na,c,1,0\n")
+    write("log", "source,target,yaw_rad,valid\na,b,1,1\na,c,1,0\n")
     assert read_evidence("log", one_sided=True).evidence[0].links.keys() == {1}
     write("log", "observer,target,x,y,valid\na,p,1,1,1\na,q,1,2,0\n")
     assert read_evidence("log").evidence[0].seen.keys() == {"p"}
@@ -372,9 +372,9 @@ def test_a_place_keeps_its_altitude_and_its_hemispheres(titles: str, cells: str)
 
 
 def test_receivers_of_all_ages_meet_and_one_may_never_get_a_fix(capsys) -> None:
-    old = "timestamp,lat,lon,alt,fix_type\n1700000000000000,"
-    write("old.csv", f"{old}475000000,82500000,488000,3\n")
-    write("cold.csv", f"{old}0,0,-17000,0\n")
+    old = "timestamp,lat,lon,alt,fix_type,time_utc_usec\n1700000000000000,"
+    write("old.csv", f"{old}475000000,82500000,488000,3,0\n")
+    write("cold.csv", f"{old}0,0,-17000,0,0\n")
     write("new.csv", "time,latitude_deg,longitude_deg,altitude_msl_m\n1700000000,47.5,8.25,488\n")
     write("flat.csv", "time,lat,lon,alt\n,,,\n1700000000,47.5,8.25,nan\n")
     [result] = fuse("old.csv cold.csv new.csv --every 1")

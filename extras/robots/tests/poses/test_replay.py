@@ -42,9 +42,10 @@ def test_each_agent_gives_its_nearest_row_whatever_the_order() -> None:
         ("t", "1.1", "1.1"),
         ("time_ms", "1149", "1.1"),
         ("time (microseconds)", "1150000", "1.2"),
-        ("timestamp", "1700000000300000000", "1700000000.3"),
-        ("stamp", "1700000000300", "1700000000.3"),
+        ("timestamp_ns", "1700000000300000000", "1700000000.3"),
+        ("stamp (ms)", "1700000000300", "1700000000.3"),
         ("datetime", "2023-11-14T22:13:20.3Z", "1700000000.3"),
+        ("time", "11/14/2023 22:13:20.3", "1700000000.3"),
         ("time", "01:00:00.3", "3600.3"),
         ("time,nanosec", "1700000000,300000000", "1700000000.3"),
     ],
@@ -52,6 +53,20 @@ def test_each_agent_gives_its_nearest_row_whatever_the_order() -> None:
 def test_instants_are_seconds_on_the_clock_of_the_log(title: str, cell: str, time: str) -> None:
     [question] = read(f"{title},agent,x,y\n{cell},a,1,2\n", every=0.1)
     assert question.group == {"time": time}
+
+
+@pytest.mark.parametrize(
+    ("texts", "cause"),
+    [
+        (["time,x,y\n200000000000,1,2\n"], "too large for seconds"),
+        (["time,x,y\n03/04/2025 12:00:00,1,2\n"], "may start with day or month"),
+        (["time,label\n0,east\n", "time,label\n0,East\n"], "differ only in case"),
+        ([f"time,frame_id,x,y\n0,{frame},1,2\n" for frame in ("a", "", "b")], "frames 'a', 'b'"),
+    ],
+)
+def test_a_log_that_needs_a_guess_is_refused(texts: list[str], cause: str) -> None:
+    with pytest.raises(InvalidInput, match=cause):
+        read(*texts)
 
 
 def test_a_coarse_clock_may_repeat_a_time() -> None:

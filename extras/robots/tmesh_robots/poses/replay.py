@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from tmesh.formats.evidence.frame_names import FRAME_ID, explain_frames
 from tmesh.formats.evidence.parsed_files import ParsedFile, find_layout, is_one_file, open_files
 from tmesh.formats.evidence.questions import (
     EvidenceTable,
@@ -18,12 +19,12 @@ from tmesh.formats.evidence.sighting_columns import find_ends, find_orientation,
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant, to_period
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.sources import merge_notes
-from tmesh.formats.tables.ids import ROWS_AS_AGENTS, sort_ids
+from tmesh.formats.tables.ids import ROWS_AS_AGENTS, check_spellings, sort_ids
 from tmesh.formats.tables.numbers import MISSING
 from tmesh.formats.tables.quantities import list_places
 from tmesh.formats.tables.table import Column
 from tmesh.formats.tables.times import parse_time
-from tmesh.fusion import Evidence, Frames, Sightings
+from tmesh.fusion import Choice, Evidence, Frames, Sightings
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
@@ -64,6 +65,11 @@ def read_log(
         questions.sort(key=lambda question: float([*question.group.values()][-1]))
     else:
         questions = read_bags(paths, options, period, topics)
+    choices = (e for question in questions if question.kind == "choice" for e in question.evidence)
+    weights = (each.weights if isinstance(each, Choice) else each for each in choices)
+    labels = {label for each in weights if isinstance(each, Mapping) for label in each}
+    check_spellings(paths[0], "labels", labels)
+    check_spellings(paths[0], "ids", {name for question in questions for name in question.names})
     notes = [*questions[0].notes]
     if options.every is None:
         notes.append("instants lie 1 s apart; --every changes that")
@@ -92,6 +98,8 @@ def are_bags(paths: Sequence[Path], options: ReadOptions, topics: Sequence[str])
         return False
     if others:
         raise blame_file(others[0], "this is no bag; give either bags or tables")
+    if [*options.ignore] == [FRAME_ID]:  # the one field of a message that can be ignored
+        options = replace(options, ignore=())
     if given := [name for name in _TABLE_OPTIONS if getattr(options, name)]:
         raise blame_file(paths[0], f"--{given[0]} is for tables; choose a bag's data with --topics")
     return True
@@ -197,6 +205,9 @@ def _merge_logs(logs: Mapping[Path, Sequence[EvidenceTable]]) -> list[EvidenceTa
             names = [f"{path}" if is_one_agent else f"{path}:{name}" for name in question.names]
             cells, empty = tuple(question.group.values()), replace(question, names=[], evidence=[])
             before = merged.get(cells, empty)
+            if len(frames := {before.frame, question.frame} - {""}) > 1:
+                raise blame_file(path, "; ".join(explain_frames(frames)))
+            before = replace(before, frame=before.frame or question.frame)
             evidence = [*before.evidence, *question.evidence]
             names = [*before.names, *names]
             merged[cells] = replace(before, names=names, evidence=evidence, line=0, notes=notes)

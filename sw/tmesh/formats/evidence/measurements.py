@@ -28,6 +28,10 @@ def settle_units(table: Table, layout: TableLayout) -> TableLayout:
     if layout.kind == "direction" and len(units) > 1 and not _has_mixed_lengths(layout):
         cause = f"a direction has the different units {list_names(sorted(units))}"
         raise table.blame_header(cause, "give all its parts one unit")
+    if layout.form is Notation.GEOGRAPHIC and (
+        odd := [c for c in layout.values[:2] if c.unit in UNIT_WORDS - RADIANS.keys()]
+    ):
+        raise table.blame_header(f"{list_titles(odd)} have an unknown unit", "use deg or rad")
     values = []
     for column, factor in zip(layout.values, _list_factors(layout), strict=True):
         unit = "deg" if column.unit in RADIANS else "m"

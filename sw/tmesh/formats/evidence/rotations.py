@@ -1,7 +1,6 @@
 """Reads a rotation from a table's row: a unit quaternion, or roll, pitch and yaw."""
 
 import math
-from collections.abc import Sequence
 from dataclasses import replace
 
 from scipy.spatial.transform import Rotation
@@ -16,16 +15,13 @@ ANGLE_UNITS = ("degrees", "radians")
 
 _AXES = {"roll": 0, "pitch": 1, "yaw": 2, "theta": 2}
 
-#: A full turn in radians, with room for rounding.
-FULL_TURN = 6.3
-
 
 def settle_angle_unit(table: Table, layout: TableLayout, given: str | None) -> TableLayout:
     """Give each column of angles a unit of `RADIANS`, and return the updated `layout`.
 
     Unless each title states its own, the columns share one unit: that of the other titles, or
-    `given`, which is the user's option. Without either, it is inferred from the size of the angles,
-    with a note. Raises `InvalidInput` for unknown, conflicting or unclear units.
+    `given`, which is the user's option. Raises `InvalidInput` for an unknown, conflicting or
+    missing unit. The angles' size cannot tell it, since 5 is plausible in degrees and in radians.
     """
     columns = layout.values
     for column in columns:
@@ -38,46 +34,15 @@ def settle_angle_unit(table: Table, layout: TableLayout, given: str | None) -> T
     if len({RADIANS[unit] for unit in units}) > 1:
         cause = f"different units are stated for {list_titles(columns)}"
         raise table.blame_header(cause, "state a unit in each title, and leave out --angles")
-    unit = units[0] if units else _infer_angle_unit(table, layout)
+    cells = (row.cells[column.position] for row in table.rows for column in columns)
+    if not units and any(map(parse_number, cells)):  # zeros are the same in each unit
+        fix = (
+            "give --angles degrees or --angles radians (in a scenario, question.angles), "
+            f"or a title like {columns[0].key}_deg"
+        )
+        raise table.blame_header(f"no unit is stated for {list_titles(columns)}", fix)
+    unit = units[0] if units else "radians"
     return replace(layout, values=[column._replace(unit=unit) for column in columns])
-
-
-def _infer_angle_unit(table: Table, layout: TableLayout) -> str:
-    """Guess from their size whether a table's angles are in radians or degrees.
-
-    They are radians if no angle exceeds 2π. They are degrees if most rows have an angle above 2π,
-    and those rows come from most of the agents. Any other case raises `InvalidInput`.
-    """
-    rows, sizes = [], []
-    for row in table.rows:
-        angles = (parse_number(row.cells[column.position]) for column in layout.values)
-        if magnitudes := [abs(angle) for angle in angles if angle is not None]:
-            rows.append(row)
-            sizes.append(max(magnitudes))
-    large_rows = [row for row, size in zip(rows, sizes, strict=True) if size > FULL_TURN]
-    if large_rows and not _is_majority(layout, large_rows, rows):
-        cause = "the unit is unclear: this row has an angle over 2π, but no majority does"
-        fix = "give --angles radians or --angles degrees (in a scenario, question.angles)"
-        raise table.blame_row(large_rows[0], cause, fix)
-    largest = max(sizes, default=0)
-    unit, other = ("degrees", "radians") if large_rows else ("radians", "degrees")
-    table.add_note(
-        f"angles are read as {unit}, as the largest is {largest:.4g}; if not, use --angles {other}"
-    )
-    return unit
-
-
-def _is_majority(layout: TableLayout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
-    """Tell whether the table rows `part` are more than half of the rows `whole`.
-
-    They must also come from more than half of the agents in `whole`, because a single agent could
-    supply most of the rows.
-    """
-
-    def count_agents(rows: Sequence[Row]) -> int:
-        return len({row.cells[layout.agent.position] for row in rows} if layout.agent else rows)
-
-    return 2 * len(part) > len(whole) and 2 * count_agents(part) > count_agents(whole)
 
 
 def read_rotation(table: Table, row: Row, layout: TableLayout) -> Rotation | None:

@@ -84,7 +84,7 @@ def find_sighting_columns(
     table.note_unused([observer, target, *found.numbers])
     if named.find_column(["range"]) and not named.find_column(["bearing"]):
         table.add_note(f"a map uses no ranges without bearings; {_USE_TRAILS}")
-    return replace(found, quantities=settle_quantities(table, quantities, observer, angles))
+    return replace(found, quantities=settle_quantities(table, quantities, angles))
 
 
 def find_ends(table: Table) -> tuple[Column | None, Column | None]:
@@ -158,15 +158,19 @@ def _check_lengths(table: Table, columns: Iterable[Column]) -> None:
 def settle_quantities(
     table: Table,
     quantities: Mapping[str, Sequence[Column]],
-    observer: Column | None,
     angle_unit: str | None,
 ) -> dict[str, Sequence[Column]]:
-    """Check the units of lengths, and give angles theirs. They share one unless each states one."""
-    numbers = [column for columns in quantities.values() for column in columns]
-    _check_lengths(table, numbers)
-    angles: Sequence[Column] = [column for column in numbers if column.key in ANGLE_KEYS]
-    if angles:
-        layout = TableLayout("map", Notation.ANGLES, angles, observer)
-        angles = settle_angle_unit(table, layout, angle_unit).values
-    settled = {column.position: column for column in angles}
+    """Check the units of lengths, and give angles theirs. Those of one quantity share a unit.
+
+    The user's `angle_unit` serves the quantities whose titles state none. If all state one, it must
+    agree with them.
+    """
+    _check_lengths(table, [column for columns in quantities.values() for column in columns])
+    groups = [[c for c in columns if c.key in ANGLE_KEYS] for columns in quantities.values()]
+    bare = [angles for angles in groups if angles and not any(c.unit for c in angles)]
+    settled = {}
+    for angles in filter(None, groups):
+        layout = TableLayout("map", Notation.ANGLES, angles)
+        given = angle_unit if angles in bare or not bare else None
+        settled |= {c.position: c for c in settle_angle_unit(table, layout, given).values}
     return {name: [settled.get(c.position, c) for c in cs] for name, cs in quantities.items()}

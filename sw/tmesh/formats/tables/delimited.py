@@ -16,7 +16,7 @@ from itertools import islice, pairwise, zip_longest
 from operator import itemgetter
 from pathlib import Path
 
-from tmesh.formats.messages import blame_emptiness, blame_line
+from tmesh.formats.messages import blame_emptiness, blame_line, quote_cell
 from tmesh.formats.tables.comments import check_comments, split_comments, strip_comments
 from tmesh.formats.tables.missing_header import (
     TRAJECTORY_TITLES,
@@ -31,6 +31,7 @@ from tmesh.formats.tables.odd_rows import fit_rows
 from tmesh.formats.tables.records import is_json, split_records
 from tmesh.formats.tables.table import Column, Row, Table, measure_width
 from tmesh.formats.tables.times import has_times
+from tmesh.formats.tables.units import METRES, RADIANS
 from tmesh.formats.text import (
     MEASUREMENT_LIMITS,
     SCENARIO_LIMITS,
@@ -276,6 +277,11 @@ def _apply_units(table: Table) -> Table:
         column._replace(unit=units.get(column.position, "").casefold() or column.unit)
         for column in table.columns
     ]
+    for old, new in zip(table.columns, columns, strict=True):
+        factors = RADIANS if old.unit in RADIANS else METRES
+        if old.unit and old.unit in factors and factors[old.unit] != factors.get(new.unit):
+            cause = f"this row states another unit than the title {quote_cell(old.title)}"
+            raise table.blame_row(row, cause, "keep one of them")
     table.add_note(f"line {row.line} is read as the units of the columns")
     return replace(table, columns=columns, rows=body)
 

@@ -3,9 +3,11 @@
 | export | mark | convention |
 |---|---|---|
 | ArduPilot | ``TimeUS`` or ``DesRoll`` | angles are in degrees, and ``Q1`` is a scalar part |
-| PX4 | ``timestamp`` beside an array or ``timestamp_sample`` | the time is in microseconds |
+| PX4 | ``timestamp`` beside an array or ``timestamp_sample`` | microseconds and radians |
+| MAVLink | ``ATTITUDE.roll`` | angles are in radians |
+| Crazyflie | ``stateEstimate.yaw`` or ``stabilizer.yaw`` | angles are in degrees |
 | PX4, MAVLink, u-blox | ``fix_type`` or ``time_boot_ms`` | whole numbers are 1e-7° and mm |
-| NMEA | ``N`` or ``S`` after a latitude | it gives the sign; large numbers are ddmm.mm |
+| NMEA | ``N`` or ``S`` after a latitude | it gives the sign; numbers of four digits are ddmm.mm |
 | EuRoC | ``#timestamp`` beside ``p_RS_R_x`` or the like | the time is in nanoseconds |
 | ROS 1 | ``%time`` | likewise, and each other title starts with ``field.`` |
 | ROS 2 | ``sec`` and ``nanosec`` | the time has two parts |
@@ -19,10 +21,17 @@ from dataclasses import replace
 from tmesh.formats.tables.numbers import NO_NUMBER, parse_number
 from tmesh.formats.tables.quantities import list_altitudes, list_places
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.units import RADIANS
 
 _CLOCKS = {"%time": "ns", "__time": "s"}
 
+#: The unit of roll, pitch and yaw, by the prefix that MAVLink or a Crazyflie gives them.
+_ANGLE_UNITS = {"ATTITUDE.": "rad", "stateEstimate.": "deg", "stabilizer.": "deg"}
+
 _PX4_TITLE = re.compile(r"timestamp_sample|time_utc_usec|lat_lon_reset_counter|\w+\[\d+\]")
+
+#: NMEA pads degrees and minutes with zeros, so even small angles have four digits.
+_NMEA_ANGLE = re.compile(r"\d{4}")
 
 #: The keys of ArduPilot's quaternion.
 _QUATERNION_KEYS = {"Q1": "qw", "Q2": "qx", "Q3": "qy", "Q4": "qz"}
@@ -43,25 +52,28 @@ def apply_conventions(table: Table, angles: str | None) -> Table:
         units["#timestamp"] = "ns"
     if "nanosec" in fields and "__time" not in fields:
         units["sec"], keys["sec"], keys["nanosec"] = "s", "time", "nanosec"
+    axes = [field for field in fields if field.casefold() in ("roll", "pitch", "yaw")]
     if fields & {"TimeUS", "TIMEUS", "timeus"} or any(c.key == "desroll" for c in table.columns):
-        axes = [field for field in fields if field.casefold() in ("roll", "pitch", "yaw")]
         keys |= {"TimeUS": "timeus"} | ({} if axes else _QUATERNION_KEYS)
         if axes and not angles:
             units |= dict.fromkeys(axes, "deg")
             table.add_note("angles are read as degrees, as ArduPilot logs them")
+    elif _is_from_px4(table) and not angles:
+        units |= dict.fromkeys([*axes, "heading"], "rad")
     places = list_places(table.columns)
+    table = _apply_hemispheres(table, places)
     if fields & {"fix_type", "fixType", "time_boot_ms"} and _are_scaled(table, places):
         units |= {_name_field(column): "dege7" for column in places}
         units |= {_name_field(column): "mm" for column in list_altitudes(table.columns)}
-    table = _apply_hemispheres(table, places)
     columns = []
     for column in table.columns:
         field, key = _name_field(column), column.key
         if "%time" in fields:
             key = key.removeprefix("field.")
-        columns.append(
-            column._replace(key=keys.get(field, key), unit=column.unit or units.get(field, ""))
-        )
+        unit = column.unit or units.get(field, "")
+        if field in axes and not angles:
+            unit = unit or _ANGLE_UNITS.get(column.title.removesuffix(field), "")
+        columns.append(column._replace(key=keys.get(field, key), unit=unit))
     return replace(table, columns=columns)
 
 
@@ -71,10 +83,11 @@ def _name_field(column: Column) -> str:
 
 
 def _is_from_px4(table: Table) -> bool:
-    """Tell whether a table starts with whole times since a boot, and has a title of PX4."""
+    """Tell whether a table starts with whole microseconds, and has a title of PX4."""
     titles, first_cell = [column.title for column in table.columns], table.rows[0].cells[0]
-    is_since_boot = first_cell.isdecimal() and len(first_cell) < 12
-    return titles[:1] == ["timestamp"] and is_since_boot and any(map(_PX4_TITLE.fullmatch, titles))
+    # They count from the boot, or from 1970 on a bridge to ROS.
+    is_whole = first_cell.isdecimal() and (len(first_cell) < 12 or len(first_cell) == 16)
+    return titles[:1] == ["timestamp"] and is_whole and any(map(_PX4_TITLE.fullmatch, titles))
 
 
 def _list_sizes(table: Table, column: Column) -> list[float]:
@@ -95,7 +108,12 @@ def _apply_hemispheres(table: Table, places: Sequence[Column]) -> Table:
     if len(signs) != 2 or len(places) != 2 or not letters or letters - {*"NSEW"}:
         return table
     limits = {"latitude": 90, "longitude": 180}
-    has_minutes = any(max(_list_sizes(table, place)) > limits[place.key] for place in places)
+    written = (row.cells[place.position] for row in table.rows for place in places)
+    has_minutes = any(map(_NMEA_ANGLE.match, written)) or any(
+        max(_list_sizes(table, place)) > limits[place.key] for place in places
+    )
+    if any(RADIANS.get(place.unit, RADIANS["deg"]) != RADIANS["deg"] for place in places):
+        has_minutes = False  # the title's unit applies later
     rows = []
     for line, old in table.rows:
         cells = list(old)

@@ -6,8 +6,9 @@ An id is a name or a whole number.
 import itertools
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from pathlib import Path
 
-from tmesh.formats.messages import blame_line, list_names, quote_cell
+from tmesh.formats.messages import blame_file, list_names, quote_cell
 from tmesh.formats.tables.numbers import MISSING, parse_number
 from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.formats.text import fold_name
@@ -108,15 +109,20 @@ def note_hidden_agents(table: Table, unused: Iterable[Column]) -> None:
             return
 
 
-def explain_respelling(plural: str, names: Iterable[str]) -> tuple[str, str] | None:
-    """Return the cause and the fix if some `names` differ only as ``East`` and ``east`` do.
+def check_spellings(
+    path: Path, plural: str, names: Iterable[str], rows: Iterable[Row] = ()
+) -> None:
+    """Raise `InvalidInput` if some `names` in a file differ only as ``East`` and ``east`` do.
 
-    They may be one name or several, and either guess can change a majority.
+    They may be one name or several, and either guess can change a majority. The error has the line
+    of one of them, if it is among the `rows`.
     """
-    if not (alike := _list_alike(names, fold_name)):
-        return None
-    cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
-    return cause, "spell each in one way, or rename those that differ"
+    if alike := _list_alike(names, fold_name):
+        place = next((f"line {row.line}: " for row in rows if alike[-1] in row.cells), "")
+        cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
+        raise blame_file(
+            path, f"{place}{cause}; spell each in one way, or rename those that differ"
+        )
 
 
 def check_names(table: Table, plural: str, names: Iterable[str]) -> None:
@@ -125,10 +131,7 @@ def check_names(table: Table, plural: str, names: Iterable[str]) -> None:
     `plural` is the message's word for the names, such as "ids".
     """
     names = set(names)
-    if refusal := explain_respelling(plural, names):
-        last = _list_alike(names, fold_name)[-1]
-        lines = (row.line for row in table.rows if last in row.cells)
-        raise blame_line(table.path, next(lines, table.header_line), *refusal)
+    check_spellings(table.path, plural, names, table.rows)
     if similar := _list_alike(names, lambda name: _PADDING.sub("", fold_name(name))):
         table.add_note(f"similar {plural} count separately: {list_names(similar)}")
 

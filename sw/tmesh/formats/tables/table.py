@@ -15,6 +15,9 @@ from tmesh.support.errors import InvalidInput
 #: The unit at the end of a title: any in brackets, or a common one after a space or underscore.
 _UNIT = re.compile(r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$")
 
+#: Further units at the end of a title, which stay part of its key.
+_UNIT_ENDING = re.compile(r"(?i)[ _](km|cm|mm|ft|cdeg|mdeg|mrad|dege7|s|ms|us|ns)$")
+
 
 class Column(NamedTuple):
     """A table's column. Its title, such as ``Yaw (deg)``, gives a lookup key and a unit.
@@ -151,13 +154,16 @@ class Table:
         return matches[0]
 
     def rename_columns(self, titles: Mapping[str, str]) -> Self:
-        """Return the table with renamed columns; `titles` maps old titles to new ones."""
+        """Give columns the new `titles`, by their old ones. A unit stays unless they state one."""
         renamed = {self.require_column(old): new for old, new in titles.items()}
         columns = []
         for old in self.columns:
             new = Column.from_title(old.position, renamed[old]) if old in renamed else old
             is_index = old.unit.isdecimal()  # as in q[0]
-            columns.append(new if is_index else new._replace(unit=new.unit or old.unit))
+            ending = _UNIT_ENDING.search(old.title) if old in renamed else None
+            unit = old.unit or (ending[1].lower() if ending else "")
+            has_own = is_index or new.unit or (old in renamed and _UNIT_ENDING.search(new.title))
+            columns.append(new if has_own else new._replace(unit=unit))
         return replace(self, columns=columns)
 
     def drop_columns(self, columns: Iterable[Column]) -> Self:

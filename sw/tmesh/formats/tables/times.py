@@ -12,9 +12,13 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.tables.numbers import check_decimal_marks, parse_number, remove_digit_groups
 from tmesh.formats.tables.table import Column, Table
+from tmesh.support.errors import InvalidInput
 
 #: A time in 1973. No simulated run starts that late.
 EARLIEST_UNIX_TIME = 1e8
+
+#: In seconds, this is the year 5138. A larger time has another unit, which its title must state.
+_LATEST_UNIX_TIME = 1e11
 
 #: A trace that starts after the run, and after this many seconds, follows another clock.
 _LATEST_START = 3600.0
@@ -112,43 +116,47 @@ def read_times(table: Table, column: Column, run_seconds: float) -> FloatArray:
     """Read a column of times as seconds since the start of a run that lasts `run_seconds`.
 
     Raises `InvalidInput` if a cell is negative or not a time. It also does so for an ambiguous
-    column: unclear decimal marks, unclear order of day and month, or times that may pass midnight.
+    column: an unclear unit, decimal mark or order of day and month, or times that may pass
+    midnight.
     """
-    times, unit = _read_column(table, column)
+    times, unit = _read_column(table, column, is_absolute=False)
     if unit is None:
         table.add_note("the earliest time is the start of the run")
         times, unit = times - times.min(), "s"
-    return align_times(times, unit, run_seconds, table.add_note)
+    return align_times(times, unit or "s", run_seconds, table.add_note)
 
 
 def read_stamps(table: Table, column: Column) -> FloatArray:
     """Read a column of times as seconds on the file's own clock. It raises as `read_times` does."""
-    times, unit = _read_column(table, column)
+    times, unit = _read_column(table, column, is_absolute=True)
     stated = Column.from_title(0, column.title)  # an export's convention may have set the unit
     if unit == "" or (unit and not stated.unit and not TIME_KEYS.get(stated.key)):
-        unit = unit or _infer_unit(float(np.median(times)))  # a receiver without a fix writes 0
+        unit = unit or "s"
         title = quote_cell(column.title)
         table.add_note(f"column {title} is read in {unit}; a title like time_ms states the unit")
     return times * _SECONDS_BY_UNIT[unit or "s"]
 
 
-def _read_column(table: Table, column: Column) -> tuple[FloatArray, str | None]:
+def _read_column(table: Table, column: Column, is_absolute: bool) -> tuple[FloatArray, str | None]:
     """Return a column's times and their stated unit: "" if there is none, and None for dates."""
     table = remove_digit_groups(table, [column])
-    slash_format = _choose_slash_format(table, column)
+    slash_format = _choose_slash_format(table, column, is_absolute)
     parse_once = functools.lru_cache(maxsize=1024)(parse_time)
-    times = list[float]()
+    times, are_dates = list[float](), parse_number(table.rows[0].cells[column.position]) is None
     for row in table.rows:
         cell = row.cells[column.position]
         time = parse_once(cell, slash_format)
         if time is None or not 0 <= time < 1e300:
             cause = f"{quote_cell(cell)} in column {quote_cell(column.title)} is no time"
             raise table.blame_row(row, cause, _WRITE_SECONDS)
+        if (parse_number(cell) is None) != are_dates:
+            cause = f"column {quote_cell(column.title)} mixes numbers with dates or times of day"
+            raise table.blame_row(row, cause, _WRITE_SECONDS)
         if times and times[-1] - time > _HALF_A_DAY and _TIME_OF_DAY.fullmatch(cell):
             cause = f"{quote_cell(cell)} may be on the next day, or out of order"
             raise table.blame_row(row, cause, _WRITE_SECONDS)
         times.append(time)
-    if parse_number(table.rows[0].cells[column.position]) is None:
+    if are_dates:
         return np.array(times), None
     check_decimal_marks(table, [column])
     unit = _UNIT_SPELLINGS.get(column.unit, column.unit) or TIME_KEYS.get(column.key, "")
@@ -157,45 +165,50 @@ def _read_column(table: Table, column: Column) -> tuple[FloatArray, str | None]:
         raise table.blame_header(cause, "use s, ms, us, ns, min, h or days")
     are_like_dates = _SPREADSHEET_DAYS[0] <= min(times) <= max(times) <= _SPREADSHEET_DAYS[1]
     if not unit and are_like_dates and any(time % 1 for time in times):
-        table.add_note("times are read as seconds; name a spreadsheet's dates 'time (days)'")
+        raise _blame_unit(table, column, "may be seconds or a spreadsheet's days", "s", "days")
+    if not unit and are_beyond_seconds(np.array(times)):
+        raise _blame_unit(table, column, "are too large for seconds", "ms", "us", "ns")
     return np.array(times), unit
 
 
-def _infer_unit(first: float) -> str:
-    # The Unix times of 1973 to 5138 have a range of their own in each unit.
-    units = ("ns", "us", "ms")
-    fitting = (unit for unit in units if first * _SECONDS_BY_UNIT[unit] >= EARLIEST_UNIX_TIME)
-    return next(fitting, "s")
+def _blame_unit(table: Table, column: Column, cause: str, *units: str) -> InvalidInput:
+    titles = " or ".join(f"time_{unit}" for unit in units)
+    fix = f"title it {titles}, also by --rename, or for a scenario's links by edges_header"
+    return table.blame_header(f"the times in column {quote_cell(column.title)} {cause}", fix)
 
 
-def _choose_slash_format(table: Table, column: Column) -> str:
+def are_beyond_seconds(times: FloatArray) -> bool:
+    """Tell whether most `times` are too large for seconds. A receiver without a fix writes 0."""
+    return bool(np.median(times) >= _LATEST_UNIX_TIME)
+
+
+def _choose_slash_format(table: Table, column: Column, is_absolute: bool) -> str:
     """Return the `strptime` format, day first or month first, for a column of dates like 3/4/2025.
 
-    A number over 12 must be the day. Raises `InvalidInput` if the column has several different
-    dates, and none has such a number. A single ambiguous date is read day first.
+    A number over 12 must be the day. Raises `InvalidInput` if no date has such a number, unless
+    the order changes nothing: all rows have one date, and only their differences count.
     """
     cells = (row.cells[column.position] for row in table.rows)
     matches = filter(None, map(_DATE_WITH_SLASHES.match, cells))
     dates = {(int(match[1]), int(match[2])) for match in matches}
     if any(second > 12 for _, second in dates):
         return "%m/%d/%Y"
-    if len(dates) > 1 and all(first <= 12 for first, _ in dates):
+    matters = (len(dates) > 1 or is_absolute) and any(first != second for first, second in dates)
+    if matters and all(first <= 12 for first, _ in dates):
         cause = f"the dates in column {quote_cell(column.title)} may start with day or month"
         raise table.blame_row(table.rows[0], cause, _WRITE_SECONDS)
     return "%d/%m/%Y"
 
 
 def align_times(
-    times: FloatArray, unit: str | None, run_seconds: float, add_note: Callable[[str], None]
+    times: FloatArray, unit: str, run_seconds: float, add_note: Callable[[str], None]
 ) -> FloatArray:
     """Convert a file's times to seconds since the start of a run that lasts `run_seconds`.
 
-    If `unit` is None, it is inferred from the size of the times. Times that start far beyond the
-    run, such as Unix times, are shifted so that the earliest is 0. `add_note` receives remarks for
-    the user.
+    Times that start far beyond the run, such as Unix times, are shifted so that the earliest is 0.
+    `add_note` receives remarks for the user.
     """
     first = float(times.min())
-    unit = unit or _infer_unit(first)
     scale = _SECONDS_BY_UNIT[unit]
     if first * scale >= min(max(run_seconds, _LATEST_START), EARLIEST_UNIX_TIME):
         add_note(f"the earliest time, {first:.15g} {unit}, is the start of the run")

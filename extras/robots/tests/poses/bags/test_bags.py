@@ -210,11 +210,19 @@ def test_one_topic_may_be_a_string() -> None:
     assert read_log(write_bag(Path("bag"), FLIGHT), topics=ROBOTS[0])[0].names == ROBOTS[:1]
 
 
-def test_different_frames_get_a_note() -> None:
+def test_different_frames_are_refused_unless_they_are_ignored() -> None:
     messages = [make_pose(f"/{n}", 0, [1, 2, 3]) for n in range(2)]
     messages[1].fields["header"] = make_header(0, "odom")
-    notes = read(write_bag(Path("bag"), messages))[0].notes
-    assert notes[-1] == "the frames 'map', 'odom' are taken to be the same"
+    bag = write_bag(Path("bag"), messages)
+    with pytest.raises(InvalidInput, match="different frames 'map', 'odom'"):
+        read_log(bag)
+    assert read_log(bag, ReadOptions(ignore=["frame_id"]))[0].evidence == [Point([1, 2, 3])] * 2
+
+
+def test_labels_that_differ_only_in_case_are_refused() -> None:
+    votes = [Message(f"/{n}", "std_msgs/msg/String", 0, {"data": v}) for n, v in enumerate("aA")]
+    with pytest.raises(InvalidInput, match="the labels 'A', 'a' differ only in case"):
+        read_log(write_bag(Path("bag"), votes))
 
 
 @pytest.mark.parametrize("form", ["ros1", "sqlite3"])

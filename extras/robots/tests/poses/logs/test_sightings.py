@@ -38,8 +38,8 @@ def read(*texts: str, **options) -> EvidenceTable:
         ("x_mm,y_mm,z_mm", "0,3000,4000"),
         ("x,y,z\n,,mm,cm,m", "0,300,4"),
         ("x/ft,y/ft,z/in", "0,9.84252,157.4803"),
-        ("range,bearing,elevation", "5,90,53.1301"),
-        ("range,bearing,elevation", "5,1.570796,0.927295"),
+        ("range,bearing_deg,elevation", "5,90,53.1301"),
+        ("range,bearing_rad,elevation", "5,1.570796,0.927295"),
         ("Distance (cm),Azimuth (°),elevation_rad", "500,-270,0.927295"),
         ("x,y,z,range,bearing", "0,3,4,1,1"),
     ],
@@ -53,7 +53,7 @@ def test_each_notation_of_a_point_gives_metres(titles: str, cells: str) -> None:
 
 @pytest.mark.parametrize(
     ("titles", "cells"),
-    [("yaw_deg", "90"), ("theta", "1.570796"), ("qw,qx,qy,qz", "0.7071,0,0,0.7071")],
+    [("yaw_deg", "90"), ("theta_rad", "1.570796"), ("qw,qx,qy,qz", "0.7071,0,0,0.7071")],
 )
 def test_a_target_keeps_its_orientation_as_agent_or_landmark(titles: str, cells: str) -> None:
     blank = "," * cells.count(",")
@@ -87,11 +87,11 @@ def test_a_silent_target_is_an_agent_only_if_named_like_a_robot(
     sightings: str, agents: str
 ) -> None:
     rows = "".join(f"{pair.replace('>', ',')},1,2,3,0.5\n" for pair in sightings.split())
-    assert read(f"{XYZ},yaw\n{rows}").names == agents.split()
+    assert read(f"{XYZ},yaw_rad\n{rows}").names == agents.split()
 
 
 def test_a_robot_that_observes_in_any_row_is_an_agent_wherever_its_pose_is_seen() -> None:
-    text = f"day,{XYZ},yaw\n1,alpha,golf,1,2,3,0.5\n2,golf,,,,,\n"
+    text = f"day,{XYZ},yaw_rad\n1,alpha,golf,1,2,3,0.5\n2,golf,,,,,\n"
     assert read_all(text, by=["day"])[0].names == ["alpha", "golf"]
     assert read(text, where={"day": "1"}).names == ["alpha", "golf"]
     assert read(text, ignore=["day"]).names == ["alpha", "golf"]
@@ -124,9 +124,9 @@ def test_tables_of_different_forms_join_by_their_groups() -> None:
         ("observer,target,x,y\na,pad,1,2\na,mast,1,3\n", {"where": {"target": "pad"}}, "point"),
         ("observer,target,x,y\na,pad,1,2\na,mast,1,3\n", {}, "map"),
         ("observer,target,x,y\na,pad,1,2\n", {"kind": "map"}, "map"),
-        ("source,target,range,bearing,yaw\na,b,1,0,1\nb,a,1,2,-1\n", {}, "frames"),
+        ("source,target,range,bearing,yaw_rad\na,b,1,0,1\nb,a,1,2,-1\n", {}, "frames"),
         ("source,target,x,y,z,w\na,b,0,0,0,1\nb,a,0,0,0,1\n", {}, "frames"),
-        ("source,target,x,y,yaw\na,b,1,0,1\n", {}, "map"),
+        ("source,target,x,y,yaw_rad\na,b,1,0,1\n", {}, "map"),
         ("EDGE_SE2 0 1 1 0 0 1 0 0 1 0 1\n", {}, "frames"),
     ],
 )
@@ -151,7 +151,7 @@ def test_a_valid_table_of_another_kind_stays_one(text: str, options: dict, kind:
         ("observer,target,x,y,z_yd\na,b,1,2,3\n", "line 1: column 'z_yd' has an unknown unit"),
         ("observer,target,x_cm,y,z\na,b,1,2,3\n", "line 1: no unit is stated for 'y', 'z'"),
         ("observer,target,range,bearing,elevation_m\na,b,1,2,3\n", "line 1: .* unknown unit"),
-        ("observer,target,range,bearing\na,b,-1,2\n", "line 2: the range is negative"),
+        ("observer,target,range,bearing_rad\na,b,-1,2\n", "line 2: the range is negative"),
         ("observer,target,range\na,b,1\n", "line 1: a range without a bearing"),
         ("observer,x,y,z\na,1,2,3\n", "line 1: no sightings in"),
         ("EDGE_SE2 0 1 1 0 0 1 0 0 1 0 -1\n", "line 1: the information matrix .* --sensor"),

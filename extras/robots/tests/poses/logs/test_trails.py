@@ -17,7 +17,7 @@ from tmesh.formats import ReadOptions, TrailLog, read_log, read_trails
 from tmesh.support.errors import InvalidInput
 from tmesh_robots.poses.logs.files import find_trails
 
-ODOMETRY = "time,robot,x,y,yaw\n0,a,0,0,0\n1,a,1,0,0.5\n0,b,5,5,1\n1,b,5,6,1\n"
+ODOMETRY = "time,robot,x,y,yaw_rad\n0,a,0,0,0\n1,a,1,0,0.5\n0,b,5,5,1\n1,b,5,6,1\n"
 RANGES = "time,robot,target,range\n1,a,b,7.25\n"
 ENTRIES = [
     (0, "a", "odometry", "", (0, 0, 0, 0)),
@@ -88,7 +88,7 @@ FORMS = {
     "a table for each sort": (ODOMETRY, RANGES),
     "a range beside the pose": (
         (
-            "t,agent,x,y,theta,target,distance\n0,a,0,0,0,b,NaN\n1,a,1,0,0.5,b,7.25\n"
+            "t,agent,x,y,theta_rad,target,distance\n0,a,0,0,0,b,NaN\n1,a,1,0,0.5,b,7.25\n"
             "0,b,5,5,1,,\n1,b,5,6,1,,\n"
         ),
     ),
@@ -110,16 +110,16 @@ TAGS = {
         RANGES,
         "t,robot,target,x,y,z,qw,qx,qy,qz\n1,a,7,3,4,0,0,1,0,0\n",
     ),
-    "with their distances": (ODOMETRY, RANGES, "t,robot,target,x,y,yaw,range\n1,a,7,3,4,2,5\n"),
+    "with their distances": (ODOMETRY, RANGES, "t,robot,target,x,y,yaw_rad,range\n1,a,7,3,4,2,5\n"),
     "one table": (
         (
-            "t,robot,x,y,yaw,target,range\n0,a,0,0,0,,\n1,a,1,0,0.5,,\n0,b,5,5,1,,\n1,b,5,6,1,,\n"
+            "t,robot,x,y,yaw_rad,target,range\n0,a,0,0,0,,\n1,a,1,0,0.5,,\n0,b,5,5,1,,\n1,b,5,6,1,,\n"
             "1,a,,,,b,7.25\n1,a,3,4,2,7,\n"
         ),
     ),
     "a quaternion among yaws": (
         (
-            "t,robot,x,y,yaw,target,qw,qx,qy,qz\n0,a,0,0,0,,,,,\n1,a,1,0,0.5,,,,,\n"
+            "t,robot,x,y,yaw_rad,target,qw,qx,qy,qz\n0,a,0,0,0,,,,,\n1,a,1,0,0.5,,,,,\n"
             "0,b,5,5,1,,,,,\n1,b,5,6,1,,,,,\n1,a,3,4,,7,0,1,0,0\n"
         ),
         RANGES,
@@ -136,8 +136,8 @@ def test_a_tag_with_an_orientation_is_a_sighted_landmark(form: str) -> None:
 
 @pytest.mark.parametrize("names", ["a.csv b.csv.gz", "uav_a_log uav_b_log", "a/log b/log"])
 def test_a_file_without_a_column_of_robots_names_its_robot(names: str) -> None:
-    first = "time,x,y,yaw,target,range\n0,0,0,0,,\n1,1,0,0.5,b,7.25\n"
-    second = "time,x,y,yaw,target,range\n0,5,5,1,a,0\n1,5,6,1,,\n"
+    first = "time,x,y,yaw_rad,target,range\n0,0,0,0,,\n1,1,0,0.5,b,7.25\n"
+    second = "time,x,y,yaw_rad,target,range\n0,5,5,1,a,0\n1,5,6,1,,\n"
     assert list_entries(read_trails(write(first, second, names=names))) == ENTRIES
 
 
@@ -236,6 +236,8 @@ def test_a_matrix_of_ranges_may_have_a_diagonal_and_fixed_radios() -> None:
 
 REFUSALS = {
     "no robot has odometry": (RANGES,),
+    "line 1: no unit is stated for 'yaw'": (ODOMETRY.replace("_rad", ""), RANGES),
+    "the ids 'A', 'a' differ only in case": (ODOMETRY.replace(",b,", ",A,"),),
     "line 1: no time in": (ODOMETRY, "robot,target,range\na,b,1\n"),
     "line 1: no column names the target of 'range'": (ODOMETRY, "time,robot,range\n1,a,1\n"),
     "line 2: this odometry has no heading": ("time,robot,x,y\n0,a,1,2\n",),

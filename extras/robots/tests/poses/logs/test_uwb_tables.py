@@ -314,16 +314,19 @@ def test_the_direction_of_travel_tells_the_unit_of_the_yaw(unit, pace: float, la
 
 
 @pytest.mark.slow
-def test_a_drone_that_flies_sideways_gets_degrees_and_a_note_if_both_units_fit() -> None:
-    def write_flight(yaw) -> tuple[Path, Path]:
-        return write_odometry(lambda t, r: (t, r, yaw(0.3 * t))), write_ranges()
+@pytest.mark.parametrize(("angles", "unit"), [("radians", float), ("degrees", math.degrees)])
+@pytest.mark.parametrize("rate", [0.3, 0.003])
+def test_a_drone_that_flies_sideways_needs_the_unit_of_its_yaw(angles, unit, rate) -> None:
+    paths = write_odometry(lambda t, r: (t, r, unit(rate * t))), write_ranges()
+    with pytest.raises(InvalidInput, match="no unit is stated for 'yaw'; give --angles"):
+        read(*paths)
+    check_log(read(*paths, angles=angles), pose=lambda t, r: (t, r, rate * t))
 
-    for unit in (float, math.degrees):
-        check_log(read(*write_flight(unit)), pose=lambda t, r: (t, r, 0.3 * t))
-    paths = write_flight(lambda yaw: 20 + yaw)
-    notes = check_log(read(*paths), pose=lambda t, r: (t, r, math.radians(20 + 0.3 * t)))
-    assert "--angles radians" in notes
-    check_log(read(*paths, angles="radians"), pose=lambda t, r: (t, r, 20 + 0.3 * t))
+
+def test_the_travel_does_not_tell_the_unit_of_a_bearing() -> None:
+    rows = [(t, *locate(t, 0), "", "", "") for t in TIMES] + [(1, "", "", "", "pad", 2, 5)]
+    with pytest.raises(InvalidInput, match="no unit is stated for 'bearing'"):
+        read(write("odom.csv", "time,x,y,yaw,target,range,bearing", rows))
 
 
 def test_millimetres_without_a_unit_get_a_note() -> None:

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from tmesh.formats.evidence.frame_names import FRAME_ID, explain_frames
 from tmesh.formats.evidence.longitudes import unwrap_longitudes
 from tmesh.formats.evidence.questions import EvidenceTable, ReadOptions
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant
@@ -39,7 +40,8 @@ def read_bags(
             reader = transforms.TransformReader(bags, streams, kind, options)
             reports = reader.convert(_sample(bags, streams, reader.read_transforms(), period))
         else:
-            instants = _sample(bags, streams, _read_fields(bags, streams, kind), period)
+            fields = _read_fields(bags, streams, kind, FRAME_ID not in options.ignore)
+            instants = _sample(bags, streams, fields, period)
             if streams[0].channel.type == messages.FIX:
                 titles = _title_fixes(bags, instants)
             reports = {
@@ -74,7 +76,7 @@ def _choose_streams(
 
 
 def _read_fields(
-    bags: Recordings, streams: Sequence[ChannelMessages], kind: str
+    bags: Recordings, streams: Sequence[ChannelMessages], kind: str, checks_frames: bool
 ) -> Iterator[tuple[int, str, Any]]:
     """Yield the time, the agent and the field of each message."""
     agents = {s: f"{s.recording}:{s.channel.topic}".removeprefix(":") for s in streams}
@@ -90,8 +92,8 @@ def _read_fields(
             frames.add(message.header.frame_id.lstrip("/"))
         field = messages.extract_field(message, stream.channel.type, kind)
         yield bags.find_time(stream, recorded, message), agents[stream], field
-    if len(frames) > 1:
-        bags.add_note(f"the frames {list_names(sorted(frames))} are taken to be the same")
+    if checks_frames and len(frames := frames - {""}) > 1:
+        raise bags.blame("; ".join(explain_frames(frames)))
 
 
 def _sample(

@@ -6,7 +6,7 @@ from tmesh.formats.evidence.layouts import AGENT_KEYS
 from tmesh.formats.evidence.sighting_columns import match_notation, name_columns, settle_quantities
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.tables.delimited import parse_delimited
-from tmesh.formats.tables.ids import read_name
+from tmesh.formats.tables.ids import check_names, read_name
 from tmesh.formats.tables.numbers import check_decimal_marks, remove_digit_groups
 from tmesh.formats.tables.table import list_titles
 from tmesh.formats.text import read_text
@@ -33,7 +33,7 @@ def read_anchors(path: Path) -> tuple[dict[str, list[float]], list[str]]:
     table.note_unused([ids, *columns])
     table = remove_digit_groups(table, columns)
     check_decimal_marks(table, columns)
-    axes = settle_quantities(table, {"point": columns}, None, None)["point"]
+    axes = settle_quantities(table, {"point": columns}, None)["point"]
     anchors, trail = dict[str, list[float]](), Trail()
     for row in table.rows:
         name, numbers = read_name(table, row, ids), read_quantity(table, row, axes)
@@ -46,4 +46,5 @@ def read_anchors(path: Path) -> tuple[dict[str, list[float]], list[str]]:
             raise table.blame_row(row, cause, "keep one row for each anchor")
         with table.blaming(row, "correct the row"):  # here, an error can still name its line
             trail.add_anchor(name, point)
+    check_names(table, "ids", anchors)
     return anchors, [f"{path}: {note}" for note in table.notes]

@@ -13,7 +13,7 @@ from tmesh.formats.evidence.questions import ReadOptions, list_paths
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.sources import open_tables
 from tmesh.formats.tables.delimited import parse_delimited
-from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.tables.ids import check_spellings, sort_ids
 from tmesh.formats.tables.table import Table
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
@@ -146,6 +146,8 @@ def _read_log(
 
 
 def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
+    targets = {entry.target for entry in log.entries} - {""}
+    check_spellings(log.entries[0].path, "ids", {*log.names, *targets, *log.anchors})
     notes = list(log.notes)
     if log.anchors:
         notes.append(f"surveyed anchors: {list_names(sort_ids(log.anchors))}")

@@ -26,14 +26,16 @@ def settle_units(sheet: Sheet, times: Sequence[float], angles: str | None) -> Sh
     table = remove_digit_groups(sheet.table, sheet.numbers)
     check_decimal_marks(table, sheet.numbers)
     sheet, point = replace(sheet, table=table), sheet.quantities["point"]
-    units = [column.unit for column in sheet.numbers if column.key in ANGLE_KEYS]
-    yaws = [column for column in sheet.numbers if column.key == "yaw"]
-    if point and yaws and not (angles or any(units)):
-        rows = [pair for pair in zip(times, table.rows, strict=True) if sheet.is_odometry(pair[1])]
-        angles = infer_yaw_unit(table, rows, sheet.robot, [*point[:2], yaws[0]])
-    settled = settle_quantities(
-        table, sheet.quantities, sheet.robot, None if all(units) else angles
-    )
+    quantities = dict(sheet.quantities)
+    for name in ("orientation", "yaw") if point and not angles else ():
+        columns = quantities[name]
+        yaws = [column for column in columns if column.key == "yaw"]
+        if yaws and not any(column.unit for column in columns):
+            rows = [p for p in zip(times, table.rows, strict=True) if sheet.is_odometry(p[1])]
+            unit = infer_yaw_unit(table, rows, sheet.robot, [*point[:2], yaws[0]])
+            quantities[name] = [column._replace(unit=unit) for column in columns]
+    are_stated = all(column.unit for column in sheet.numbers if column.key in ANGLE_KEYS)
+    settled = settle_quantities(table, quantities, None if are_stated else angles)
     sheet = replace(sheet, quantities=settled)
     if sheet.is_beside and all(_is_distance(sheet, row) for row in sheet.list_ranged_points()):
         return replace(sheet, is_beside=False)

@@ -26,6 +26,7 @@ from tmesh.formats.sources import merge_notes
 from tmesh.formats.tables.ids import (
     SPLIT_THE_ROWS,
     check_names,
+    check_spellings,
     normalise_id,
     read_name,
     sort_ids,
@@ -231,7 +232,7 @@ def read_quantity(table: Table, row: Row, columns: Sequence[Column]) -> list[flo
 def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[EvidenceTable]:
     """Read the sightings of all `files` together. Raises `InvalidInput`."""
     groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
-    whole = []
+    whole, all_ids = [], set[str]()
     for file in name_observers(files):
         chosen = match_all(file.table, options.columns)
         columns = find_sighting_columns(file.table, chosen, options.angles)
@@ -240,10 +241,12 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
         whole.append((table, columns))
         ends = [column.position for column in (columns.observer, columns.target) if column]
         ids = {row.cells[end] for row in table.rows for end in ends}
-        check_names(table, "ids", ids - {""})
+        check_names(table, "ids", ids - MISSING)
+        all_ids |= ids - MISSING
         for cells, group in file._replace(table=table).split_rows().items():
             check_agents(group, [columns.observer])
             groups.setdefault(cells, []).append((group, columns))
+    check_spellings(files[0].table.path, "ids", all_ids)
     sensor = next((file.sensor for file in files if file.sensor), Sensor())
     robots, notes = find_robots(whole, options.posed_targets), list[str]()
     questions, reports = [], []

@@ -49,7 +49,8 @@ _HEIGHTS = {"its z points down, as in north-east-down; both must point up": -1.0
 def measure_slip(points: npt.NDArray[np.complex128], headings: FloatArray) -> float:
     """Return the metres that a robot moves off its body's best axis, in either direction."""
     steps = np.diff(points)
-    lengths = np.minimum(abs(steps), np.quantile(abs(steps), 0.95))  # a jump counts as one step
+    usual = np.quantile(abs(steps), 0.95, method="lower")
+    lengths = np.minimum(abs(steps), usual)  # a jump counts as one step
     return float(lengths.sum() - abs(lengths @ np.exp(2j * (np.angle(steps) - headings[1:]))))
 
 
