@@ -98,7 +98,7 @@ def test_backed_frames_that_one_liar_could_turn_get_a_note(capsys, reach: int, i
 
 
 def test_an_attitude_may_point_straight_up(capsys: Capture) -> None:
-    assert fuse_text("roll,pitch,yaw\n0,90,0\n") == 0
+    assert fuse_text("roll,pitch,yaw\n0,90,0\n", "--angles degrees") == 0
     assert "pitch 90.00°" in capsys.readouterr().out
 
 

@@ -66,7 +66,7 @@ def test_a_pose_graph_costs_at_most_two_percent_over_its_minimum(
     tmp_path: Path, graph: str, certified_cost: float, tolerance: int
 ) -> None:
     path = find_data(f"pose-graphs/{graph}.csv")
-    [result] = fuse_file(path, tmp_path, f"--one-sided --tolerance {tolerance}")
+    [result] = fuse_file(path, tmp_path, f"--one-sided --angles radians --tolerance {tolerance}")
     assert result["pruned"] == result["unmatched"] == []
     assert 1 <= measure_chordal_cost(pd.read_csv(path), result["value"]) / certified_cost <= 1.02
 
@@ -110,7 +110,8 @@ def test_each_item_gets_a_label_with_the_most_votes(tmp_path: Path, name: str) -
 
 def test_four_imus_agree_on_their_tilt(tmp_path: Path) -> None:
     path = find_data("quadrotor-imus/attitudes.csv.gz")
-    [result] = fuse_file(path, tmp_path, "--where flight=1 --where time=0.000 --ignore yaw")
+    options = "--where flight=1 --where time=0.000 --ignore yaw --angles degrees"
+    [result] = fuse_file(path, tmp_path, options)
     angles = pd.read_csv(path, nrows=4)[["pitch", "roll"]].to_numpy(copy=True)
     mean = Rotation.from_euler("YX", angles, degrees=True).mean()
     assert measure_degrees(np.array(result["value"]), mean.as_quat(scalar_first=True)) <= 0.02

@@ -235,7 +235,8 @@ def test_a_compass_heading_and_an_unmarked_depth_are_doubted() -> None:
     heights = write_table(
         "r0.csv", "time,height", zip(site.times, site.truth[0, :, 2], strict=True)
     )
-    doubts = read_doubts(site.write_odometry(), heights)
+    log = read_trails([site.write_odometry(), heights], ReadOptions(angles="radians"))
+    doubts = " ".join(log.doubts)
     assert re.search("the yaw of 'r0' .* clockwise.* the heights of 'r0' .*north-east-down", doubts)
 
 
@@ -384,7 +385,7 @@ def test_the_command_tabulates_what_it_understood(capsys) -> None:
 
 
 @pytest.mark.slow_cases(form=["r0{}"])
-@pytest.mark.parametrize("form", ["R{}", "dock/r{}", "r0{}"])
+@pytest.mark.parametrize("form", ["dock/r{}", "r0{}"])
 def test_fixed_radios_that_are_named_like_robots_stay_apart(form: str, fuse) -> None:
     site = make_site(20, robots=4, anchors=3)
     names = {name: form.format(name[1:]) for name in site.anchors}
@@ -394,10 +395,11 @@ def test_fixed_radios_that_are_named_like_robots_stay_apart(form: str, fuse) -> 
     check_poses(site, document)
 
 
-def test_two_fixed_radios_with_similar_names_stay_apart() -> None:
+@pytest.mark.parametrize("names", [("a", "A"), ("a", "R0")])
+def test_different_radios_whose_names_differ_only_in_case_are_refused(names, fuse) -> None:
     site = make_site(21, anchors=2)
-    site.ranges = dict(zip([("r0", "a"), ("r0", "A")], site.ranges.values(), strict=True))
-    assert {entry.target for entry in read_trails(site.write()[:2]).entries} == {"", "a", "A"}
+    site.ranges = dict(zip([("r0", name) for name in names], site.ranges.values(), strict=True))
+    assert "differ only in case" in fuse(*site.write()[:2])[1]
 
 
 @pytest.mark.parametrize("name", ["r{}", "{}"])

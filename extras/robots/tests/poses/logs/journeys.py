@@ -124,7 +124,8 @@ def make_journey(
 def format_rows(rows: list[dict[str, object]]) -> str:
     """Write rows as CSV, with a column for each key that occurs."""
     titles = list(dict.fromkeys(title for row in rows for title in row))
-    lines = [titles, *([str(row.get(title, "")) for title in titles] for row in rows)]
+    header = ["yaw_rad" if title == "yaw" else title for title in titles]
+    lines = [header, *([str(row.get(title, "")) for title in titles] for row in rows)]
     return "".join(",".join(cells) + "\n" for cells in lines)
 
 
@@ -135,6 +136,4 @@ def make_example() -> Journey:
 
 if __name__ == "__main__":
     text = format_rows(make_example().to_rows())
-    Path("examples/robots/trails.csv").write_text(
-        text.replace("time", "time_s").replace("yaw", "yaw_rad")
-    )
+    Path("examples/robots/trails.csv").write_text(text.replace("time", "time_s"))
