@@ -66,7 +66,9 @@ def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) 
 
 def check_yard(arguments: str) -> None:
     """Fuse the log of the yard, and compare its last map with the truth."""
-    document, truth = run_to_json(f"fuse {arguments}"), TRUTH["yard"]
+    # These robots also drive sideways, so their travel does not tell the unit of the table's yaw.
+    angles = "--angles radians" if "odometry.csv" in arguments else ""
+    document, truth = run_to_json(f"fuse {arguments} {angles}"), TRUTH["yard"]
     check_keys("fuse", document)
     last = document["results"][-1]
     assert select(last, EXPECTED["last result"]) == EXPECTED["last result"]
@@ -134,7 +136,7 @@ def test_posed_targets_are_agents_or_landmarks_as_the_flag_says() -> None:
 
 @pytest.mark.long
 def test_calibration_finds_the_scales_and_the_noise_of_the_released_log() -> None:
-    document = run_to_json(f"fuse {EXPECTED['calibrate']['log']} --calibrate")
+    document = run_to_json(f"fuse {EXPECTED['calibrate']['log']} --angles radians --calibrate")
     check_keys("fuse --calibrate", document)
     for key, (least, most) in EXPECTED["calibrate"]["bounds"].items():
         estimate = functools.reduce(operator.getitem, key.split("."), document["calibration"])

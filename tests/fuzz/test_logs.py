@@ -23,6 +23,8 @@ GRAPH = (
 TEXTS = {
     "points": ("time,nanosec,agent,x,y\n1,5,a,1,2\n2,0,b,1,2\n", ReadOptions(every=1)),
     "sightings": ("t,observer,target,x,y\n0,a,b,1,2\n0,a,c,1,2\n1,b,a,3,4\n", ReadOptions(every=1)),
+    "cut": ("# t,x,y\n1,1.5,2.5\n# a\n2,1.5,2.5\n3,1\n4,1.5,2.5\n5,1.5,2.", ReadOptions(every=1)),
+    "cut JSON": ('{"rows": [{"t": 0, "x": 1, "y": 2},\n{"t": 1, "', ReadOptions(every=1)),
     "graph": (GRAPH, ReadOptions()),
     "graph as a map": (GRAPH, ReadOptions(kind="map")),
 }

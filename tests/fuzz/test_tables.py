@@ -35,7 +35,7 @@ SAMPLES = {
     "quaternions": ("t\tw\tx\ty\tz\n1\t1\t0\t0\t0\n", ReadOptions(where={"t": "1"})),
     "links": ("i,j,yaw (deg)\n1,2,30\n2,1,-30\n1,2,31\n", ReadOptions()),
     "sightings": (
-        "observer,target,range_cm,bearing,yaw,extra_m\na,b,500,1,2,\nb,pad,300,-1,,0.5\n",
+        "observer,target,range_cm,bearing_rad,yaw_rad,extra_m\na,b,500,1,2,\nb,pad,300,-1,,0.5\n",
         ReadOptions(),
     ),
     "PX4": ("timestamp,q[0],q[1],q[2],q[3]\n1,1,0,0,0\n2,-nan,nan,nan,nan\n", ReadOptions()),
@@ -51,8 +51,8 @@ SAMPLES = {
         "t,x,y,vz,xy_valid,a.z_valid,valid\n1,1,2,3,1,1,true\n2,1,2,3,0,1,1\n",
         ReadOptions(),
     ),
-    "cut": ("# t,x,y\n1,1.5,2.5\n# a\n2,1.5,2.5\n3,1\n4,1.5,2.5\n5,1.5,2.", ReadOptions()),
-    "cut JSON": ('{"rows": [{"x": 1, "y": 2},\n{"x": 1, "y": 2},\n{"x": 1, "', ReadOptions()),
+    "comments": ("# agent,x,y\na,1.5,2.5\n# a\n#2,1.5,2.5\n", ReadOptions()),
+    "frames": ("frame_id,x,y\nmap,1,2\n/map,1,2\n", ReadOptions()),
     "TORO": (f"EDGE2 0 1 1 0 1 9 0 9 9 0 0\nEDGE3 1 2 0 0 0 0 0 1{' 1' * 21}\n", ReadOptions()),
     "ArduPilot": ("TimeUS,Roll,Pitch,Heading\n1,2,3,4\n", ReadOptions()),
     "PlotJuggler": ("__time,/a/pos/x,/a/pos/y,/b\n1.5,1,2,\n1.6,,,3\n", ReadOptions()),
@@ -73,6 +73,9 @@ SAMPLES = {
     ),
 }
 
+#: Readers refuse all but UTF-8 at once, so most inputs must have it to reach a parser.
+ENCODINGS = [*["utf-8", "utf-8-sig"] * 3, "utf-16", "cp1252"]
+
 PIECES = st.one_of(
     st.sampled_from(
         [*',;\t |"\n\r#%\0\x1b\ufeff', "", "NA", "Total", "agent", "yaw", "label", "z"]
@@ -91,7 +94,7 @@ def damage_sample(draw: st.DrawFn, text: str) -> bytes:
     tokens = re.split(r"([,;\s])", text)
     for _ in range(draw(st.integers(1, 4))):
         tokens[draw(st.integers(0, len(tokens) - 1))] = draw(PIECES)
-    data = "".join(tokens).encode(draw(st.sampled_from(["utf-8", "utf-16", "cp1252"])), "replace")
+    data = "".join(tokens).encode(draw(st.sampled_from(ENCODINGS)), "replace")
     if draw(st.booleans()):
         data = gzip.compress(data, mtime=0)
     if draw(st.integers(0, 3)) == 3:

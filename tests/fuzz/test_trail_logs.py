@@ -16,7 +16,7 @@ SPATIAL = " ".join("1" if column == row else "0" for row in range(6) for column 
 
 TEXTS = {
     "mixed rows": (
-        "time,robot,x,y,yaw,target,range,bearing,height,position_x,position_y\n"
+        "time,robot,x,y,yaw_rad,target,range,bearing_rad,height,position_x,position_y\n"
         "0,a,0,0,0,,,,1,5,5\n1,a,1,0,1,b,3,,,,\n0,b,0,0,0,a,3,1,,,\n1,b,0,1,0,,,,,,\n"
         "1,b,2,2,,pad,,,,,\n"
     ),

@@ -109,20 +109,19 @@ def note_hidden_agents(table: Table, unused: Iterable[Column]) -> None:
             return
 
 
-def check_spellings(
-    path: Path, plural: str, names: Iterable[str], rows: Iterable[Row] = ()
-) -> None:
+def check_spellings(source: Path | Table, plural: str, names: Iterable[str]) -> None:
     """Raise `InvalidInput` if some `names` in a file differ only as ``East`` and ``east`` do.
 
-    They may be one name or several, and either guess can change a majority. The error has the line
-    of one of them, if it is among the `rows`.
+    They may be one name or several, and either guess can change a majority.
     """
-    if alike := _list_alike(names, fold_name):
-        place = next((f"line {row.line}: " for row in rows if alike[-1] in row.cells), "")
-        cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
-        raise blame_file(
-            path, f"{place}{cause}; spell each in one way, or rename those that differ"
-        )
+    if not (alike := _list_alike(names, fold_name)):
+        return
+    cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
+    fix = "spell each in one way, or rename those that differ"
+    if isinstance(source, Path):
+        raise blame_file(source, f"{cause}; {fix}")
+    row = next((row for row in source.rows if alike[-1] in row.cells), None)
+    raise source.blame_row(row, cause, fix) if row else source.blame_header(cause, fix)
 
 
 def check_names(table: Table, plural: str, names: Iterable[str]) -> None:
@@ -131,7 +130,7 @@ def check_names(table: Table, plural: str, names: Iterable[str]) -> None:
     `plural` is the message's word for the names, such as "ids".
     """
     names = set(names)
-    check_spellings(table.path, plural, names, table.rows)
+    check_spellings(table, plural, names)
     if similar := _list_alike(names, lambda name: _PADDING.sub("", fold_name(name))):
         table.add_note(f"similar {plural} count separately: {list_names(similar)}")
 
