@@ -14,7 +14,7 @@ from tmesh.formats.evidence.sighting_columns import find_ends
 from tmesh.formats.messages import blame_file
 from tmesh.formats.tables.numbers import NO_NUMBER, read_number
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
-from tmesh.formats.tables.times import TIME_KEYS, read_stamps
+from tmesh.formats.tables.times import TIME_KEYS, check_whole_seconds, read_stamps
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -63,7 +63,9 @@ def check_size(path: Path, *, samples: int = 0, entries: int = 0) -> None:
 
 def read_seconds(table: Table, clock: Column, nanoseconds: Column | None) -> Iterator[float]:
     """Yield each row's time. Raises `InvalidInput` for one that is invalid."""
-    for row, seconds in zip(table.rows, read_stamps(table, clock).tolist(), strict=True):
+    stamps = read_stamps(table, clock)
+    check_whole_seconds(table, stamps, nanoseconds)
+    for row, seconds in zip(table.rows, stamps.tolist(), strict=True):
         seconds += read_number(table, row, nanoseconds) / 1e9 if nanoseconds else 0
         if not abs(seconds) < 1e12:
             raise table.blame_row(row, "the time is out of range", "state its unit, as in time_ns")

@@ -35,6 +35,9 @@ _GZIP_MAGIC, _ZIP_MAGIC = b"\x1f\x8b", b"PK\x03\x04"
 #: Padding between lines, or the end of a string of C. UTF-16 has a NUL after each letter instead.
 _HARMLESS_NULS = rb"(?m)^\0+|(?<=[^\0]{2})\0{1,64}(?=[,;\t\r\n])"
 
+#: A comment's mark before a name, a full stop after its last letter, and spaces of no width.
+_STRAY_MARKS = re.compile(r"^[#%] ?(?=\w)|(?<=[^\W\d])\.$|[\u200b\u2060\ufeff]")
+
 #: The cause and the fix for files that hold no table, by their first bytes.
 _OTHER_FORMATS = {
     (b"\xd0\xcf\x11\xe0",): ("this is an old or an encrypted workbook", "save it as xlsx or CSV"),
@@ -154,6 +157,6 @@ def clean_cell(cell: str) -> str:
 
 
 def fold_name(name: str) -> str:
-    """Reduce a name to a form without case, Unicode variants, repeated spaces or a leading mark."""
+    """Reduce a name to a form without case, Unicode variants, repeated spaces or stray marks."""
     words = unicodedata.normalize("NFKC", name).casefold().split()
-    return re.sub(r"^[#%] ?(?=\w)", "", " ".join(words))
+    return _STRAY_MARKS.sub("", " ".join(words))

@@ -2,6 +2,7 @@
 
 import csv
 import importlib.util
+import io
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -10,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 from tmesh.support.errors import InvalidInput, ToolError
 from tmesh.support.extras import suggest_install
-from tmesh.support.files import check_writable, named, replacing
+from tmesh.support.files import check_writable, decode_text, named, replacing
 from tmesh.support.text import protect_cell
 
 if TYPE_CHECKING:
@@ -53,10 +54,9 @@ def load_runs(path: str | Path) -> "pandas.DataFrame":
 
     path = Path(path)
     with named(path):
+        text = None if path.suffix == ".parquet" else decode_text(path, path.read_bytes())
         try:
-            if path.suffix == ".parquet":
-                return pandas.read_parquet(path)
-            return pandas.read_csv(path)
+            return pandas.read_parquet(path) if text is None else pandas.read_csv(io.StringIO(text))
         except ValueError as error:
             raise InvalidInput(f"{path}: {error}") from None
 

@@ -24,6 +24,8 @@ FORMS = [
     "Vote of day 2,\n,\nagent,belief\na,90%\nb,25%\nc,100%\n,\n",
     "Belief of each agent\nid,name,robot\n2,3,4\nagent,belief\n0,0.9\n1,0.25\n2,1\n",
     "sep=;\nCommit, day 2\nagent;P(commit)\n0;0,9\n1;0,25\n2;1\n",
+    "Belief,\n,\nagent,Belief in %\n0,90\n1,25\n2,100\n",
+    "% agent,belief\n2,1\n1,0.25\n0,0.9\n",
     "agent,battery,belief\n0,0.5,0.9\n1,0.7,0.25\n2,0.1,1\n",
     "agent,P(abort)\n0,0.1\n1,0.75\n2,0\n",
     "agent,abort (0-1)\n0,0.1\n1,0.75\n2,0\n",
@@ -68,7 +70,15 @@ def test_a_bad_table_is_refused_with_its_line(message):
     "header",
     [
         *("risk", "failure", "go/no-go", "yes", "cannot commit", "no_commit", "belief in abort"),
-        *("belief (abort)", "commit (no)", "commit no. 2", "1-P(commit)", "% of no votes", "0.9"),
+        *(
+            "belief (abort)",
+            "commit (no)",
+            "commit no. 2",
+            "commit 1",
+            "1-P(commit)",
+            "% of no votes",
+            "0.9",
+        ),
         *("wait,land", "unsafe,safe", "0,1", "% of no votes,% of yes votes", "0.9,0.1"),
     ],
 )

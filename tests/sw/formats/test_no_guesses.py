@@ -59,6 +59,18 @@ def test_a_link_is_not_dropped_as_a_comment(text: str) -> None:
         read_edges(write(text))
 
 
+def test_a_percent_sign_may_start_most_names_or_each_title() -> None:
+    table = read_evidence(write("agent,label\n%1,east\n%2,east\n3,west\n"))
+    assert table.names == ["3", "%1", "%2"]
+    table = read_evidence(write("% east,% west\n75,25\n75,25\n"))
+    assert table.evidence == [{"% east": 0.75, "% west": 0.25}] * 2
+
+
+def test_weights_in_percent_may_or_may_not_repeat_the_sign() -> None:
+    table = read_evidence(write("agent,label,weight (%)\na,east,70%\na,west,30\n"))
+    assert table.evidence == [{"east": 70, "west": 30}]
+
+
 def test_an_earlier_table_is_not_dropped_as_a_title() -> None:
     with pytest.raises(InvalidInput, match="line 5: this header follows another table"):
         read_evidence(write("x,y\n1,2\n1,2\n\nagent,x,y\na,5,6\n"))
@@ -68,6 +80,8 @@ def test_an_earlier_table_is_not_dropped_as_a_title() -> None:
     "text",
     [
         "label\neast\nEast\n",
+        "label\neast\neast.\n",
+        "label\neast\neast\N{ZERO WIDTH SPACE}\n",
         "label\nstraße\nSTRASSE\n",
         "label\neast pad\neast  pad\n",
         "label\neast\n\uff45\uff41\uff53\uff54\n",

@@ -29,3 +29,6 @@ def test_runs_load_as_a_frame_and_other_files_are_named(name: str, tmp_path: Pat
         path.touch()
     write_runs(path, RUNS)
     assert load_runs(path).to_dict("records") == RUNS
+    path.write_text("seed\n1\n", "utf-16")
+    with pytest.raises(TMeshError, match="save the file in UTF-8" if "csv" in name else name):
+        load_runs(path)

@@ -59,6 +59,7 @@ def test_instants_are_seconds_on_the_clock_of_the_log(title: str, cell: str, tim
     ("texts", "cause"),
     [
         (["time,x,y\n200000000000,1,2\n"], "too large for seconds"),
+        (["time,nanosec,x,y\n1.7,700000000,1,2\n"], "have fractions, and so has 'nanosec'"),
         (["time,x,y\n03/04/2025 12:00:00,1,2\n"], "may start with day or month"),
         (["time,label\n0,east\n", "time,label\n0,East\n"], "differ only in case"),
         ([f"time,frame_id,x,y\n0,{frame},1,2\n" for frame in ("a", "", "b")], "frames 'a', 'b'"),

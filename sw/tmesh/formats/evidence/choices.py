@@ -232,7 +232,8 @@ def _read_weights(
 
 
 def _read_weight(table: Table, row: Row, column: Column) -> float:
-    share = parse_share(row.cells[column.position])
+    cell = row.cells[column.position]
+    share = parse_share(cell.removesuffix("%").rstrip() if column.unit == "%" else cell)
     weight = read_number(table, row, column) if share is None else share
     if weight < 0:
         cause = f"the weight {weight:g} in column {quote_cell(column.title)} is negative"

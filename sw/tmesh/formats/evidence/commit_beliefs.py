@@ -13,8 +13,9 @@ from tmesh.formats.tables.table import Column, Row, Table, list_titles
 
 #: The side's word, as a probability or with a unit. Any further word could reverse its meaning.
 _TITLE = re.compile(
-    r"(?i)(?:% ?)?(?:p[ _]?)?\(?(?:belief|commit|abort)\)?[ _]*"
-    r"[(\[]?(?:%|percent|pct|prob|probability|fraction|-|1|0 ?(?:-|–|\.\.|to) ?1(?:00)?)?[)\]]?"
+    r"(?i)(?:% ?)?(?:p[ _]?)?\(?(?:belief|commit|abort)\)?[ _]*(?:(?:in )?(?:%|percent|pct)"
+    r"|[(\[](?:(?:in )?(?:%|percent|pct)|prob|probability|fraction|-|1"
+    r"|0(?:-|–|\.\.| to )1(?:00)?)?[)\]])?"
 )
 
 _PERCENT = re.compile(r"(?i)%|percent|pct|100")

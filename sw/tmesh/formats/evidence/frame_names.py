@@ -10,7 +10,7 @@ from tmesh.formats.tables.table import Column, Table
 
 FRAME_ID = "frame_id"
 
-_NAMED_ENDINGS = ("frame id", "frameid", "frame name")
+_NAMED_ENDINGS = ("frame id", "frameid", "frame name", "crs")
 
 
 def list_frame_columns(table: Table, layout: TableLayout) -> list[Column]:

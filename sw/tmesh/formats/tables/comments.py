@@ -21,6 +21,7 @@ _SPACED_MARK = r"^[ \t]*(?:[#%]+|//+)(?: +|$)"
 #: A colour such as #ff0000 in a further column is no comment.
 _AFTER_NUMBERS = r"(?m)^([-+\d.,eE \t]*[\d.])[ \t]*"
 
+_NUMBERED_NAME = re.compile(r"[#%]\d+(?![\d.])")
 _NUMBER_FIRST = re.compile(r'[ \t"]*[-+.]?\d')
 
 #: The lines in which a header is sought, or the first column is judged.
@@ -35,7 +36,9 @@ def strip_comments(text: str, has_header: bool) -> tuple[str, dict[int, str]]:
     """
     if not any(mark in text for mark in ("#", "%", "//")) or is_json(text):
         return text, {}
-    lines = [*filter(None, MARKED_LINE.sub("", text[: 1 << 20]).split("\n"))][:_SAMPLE_LINES]
+    start = filter(None, text[: 1 << 20].split("\n"))
+    lines = [line for line in start if _NUMBERED_NAME.match(line) or not MARKED_LINE.match(line)]
+    del lines[_SAMPLE_LINES:]
     has_names = 2 * sum(bool(_NUMBER_FIRST.match(line)) for line in lines) < max(len(lines), 1)
     comments, line, counted = dict[int, str](), 1, 0
 
@@ -96,7 +99,8 @@ def split_comments(text: str, first_row: Row) -> Iterator[tuple[Row, bool]]:
     for number, line in reversed(list(enumerate(lines, 1))[-_SAMPLE_LINES:]):
         if MARKED_LINE.match(line):
             words = re.sub(rf"{_SPACED_MARK}(\w+: )?", "", line[: 1 << 18]).strip()
-            cells = re.split(r"[\t;|,]", words)
+            is_unit = re.match(r"%.*[\t;|,] *%", line)  # as in "% east,% west"
+            cells = re.split(r"[\t;|,]", line[: 1 << 18] if is_unit else words)
             if is_spaced := len(cells) == 1:
                 cells = re.findall(r"\S+(?: [(\[]\S*[)\]])?", words) or [""]
             yield Row(number, tuple(clean_cell(cell.strip(' "')) for cell in cells)), is_spaced

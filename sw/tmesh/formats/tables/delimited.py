@@ -130,9 +130,12 @@ def parse_titled(path: Path, text: str, title: re.Pattern[str]) -> Table | None:
     if not any(found):
         return None
     _, separator, header = max(filter(None, found), key=itemgetter(0))
+    position = samples[separator].index(header)
+    if not title.fullmatch(header.cells[0]):  # the mark of a comment, and no unit
+        header = Row(header.line, (header.cells[0].lstrip("% "), *header.cells[1:]))
     comments = dict[int, str]()
     if is_json(text):
-        body = samples[separator][samples[separator].index(header) + 1 :]
+        body = samples[separator][position + 1 :]
     else:
         rest = "".join(text.split("\n", header.line)[header.line :])
         bare, comments = strip_comments("\n" * header.line + rest, has_header=True)
@@ -154,7 +157,12 @@ def _find_titled(
         is_cut = any(mark in cell for mark in stronger for cell in row.cells) or (
             separator == " " and measure_width(row) > measure_width(rows[-1])
         )
-        if places and not is_cut:
+        following = rows[index + 1 : index + 2]
+        is_heading = sum(map(bool, row.cells)) == 1 and any(
+            measure_width(below) > 1 and any(map(title.fullmatch, below.cells))
+            for below in following
+        )
+        if places and not is_cut and not is_heading:
             cells = (cell for below in rows[index + 1 :] for cell in below.cells[places[0] :][:1])
             numbers = sum(parse_share(cell) is not None for cell in cells)
             return (numbers, separator != " ", len(row.cells)), separator, row

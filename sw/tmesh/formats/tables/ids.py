@@ -116,7 +116,7 @@ def check_spellings(source: Path | Table, plural: str, names: Iterable[str]) -> 
     """
     if not (alike := _list_alike(names, fold_name)):
         return
-    cause = f"the {plural} {list_names(alike)} differ only in case, spaces or a leading mark"
+    cause = f"the {plural} {list_names(alike)} differ only in case, spaces or punctuation"
     fix = "spell each in one way, or rename those that differ"
     if isinstance(source, Path):
         raise blame_file(source, f"{cause}; {fix}")

@@ -137,6 +137,13 @@ def read_stamps(table: Table, column: Column) -> FloatArray:
     return times * _SECONDS_BY_UNIT[unit or "s"]
 
 
+def check_whole_seconds(table: Table, seconds: FloatArray, nanoseconds: Column | None) -> None:
+    """Raise `InvalidInput` if a column of `nanoseconds` would add the fraction a second time."""
+    if nanoseconds and np.any(seconds % 1 > 0):
+        title = quote_cell(nanoseconds.title)
+        raise table.blame_header(f"the times have fractions, and so has {title}", "--ignore it")
+
+
 def _read_column(table: Table, column: Column, is_absolute: bool) -> tuple[FloatArray, str | None]:
     """Return a column's times and their stated unit: "" if there is none, and None for dates."""
     table = remove_digit_groups(table, [column])

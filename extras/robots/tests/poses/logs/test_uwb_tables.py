@@ -220,6 +220,13 @@ def test_a_bad_pose_is_skipped_and_counted(row: str) -> None:
     assert "invalid measurements: 1; the first is in odom.csv: line 122" in notes
 
 
+@pytest.mark.parametrize("cell", ["(2.5)", "2.5-", "2.5 m"])
+def test_rows_in_another_notation_are_refused_and_not_skipped(cell: str) -> None:
+    rows = [[f"3.{k},r1,1,{cell},0"] for k in (1, 2, 3)]
+    with pytest.raises(InvalidInput, match=r"line 124: .* in column 'y' is not a finite number"):
+        read(write_odometry(more=rows), write_ranges())
+
+
 # Times
 
 EXPORTS = {

@@ -1,6 +1,7 @@
 """Reads the rows of a table as entries. The cells that a row fills tell what it holds."""
 
 import math
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -9,7 +10,7 @@ from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.evidence.sighting_columns import ANGLE_KEYS, settle_quantities
 from tmesh.formats.messages import SkipCounter
 from tmesh.formats.tables.ids import read_name
-from tmesh.formats.tables.numbers import check_decimal_marks, remove_digit_groups
+from tmesh.formats.tables.numbers import check_decimal_marks, parse_number, remove_digit_groups
 from tmesh.formats.tables.table import Column, Row
 from tmesh.support.errors import InvalidInput
 from tmesh_robots.poses.logs.entries import INVALID, Entry, Sort
@@ -19,6 +20,10 @@ from tmesh_robots.poses.logs.yaw_unit import infer_yaw_unit
 
 #: Lengths that are rounded to centimetres agree within this.
 _ROUNDING_METRES = 0.02
+
+#: A number as in accounts, with a unit, or in other digits: ``(1.5)``, ``1.5-`` or ``1.5 m``.
+_FOREIGN = re.compile(r"[-+(]?\d+([^\w\s]\d+)? ?([-)°]|[a-z]{1,3})?")
+_MAX_GLITCHES = 2
 
 
 def settle_units(sheet: Sheet, times: Sequence[float], angles: str | None) -> Sheet:
@@ -43,8 +48,12 @@ def settle_units(sheet: Sheet, times: Sequence[float], angles: str | None) -> Sh
 
 
 def read_rows(sheet: Sheet, times: Sequence[float], skips: SkipCounter) -> Iterator[Entry]:
-    """Yield a table's entries. Without a column of robots, their robot is empty."""
-    table = sheet.table
+    """Yield a table's entries. Without a column of robots, their robot is empty.
+
+    A bad row only counts among the `skips`. Raises `InvalidInput` if several rows write numbers in
+    another notation, since those are data and no glitch.
+    """
+    table, foreign = sheet.table, 0
     for row, time in zip(table.rows, times, strict=True):
         try:
             for sort, peer, numbers in _read_row(sheet, row):
@@ -55,6 +64,10 @@ def read_rows(sheet: Sheet, times: Sequence[float], skips: SkipCounter) -> Itera
                 target = read_name(table, row, peer) if isinstance(peer, Column) else peer or ""
                 yield Entry(time, robot, sort, target, tuple(numbers), table.path, row.line)
         except InvalidInput as error:
+            cells = (row.cells[column.position] for column in sheet.numbers)
+            foreign += any(_FOREIGN.fullmatch(c) and parse_number(c) is None for c in cells)
+            if foreign > _MAX_GLITCHES:
+                raise
             skips.add(INVALID, f"in {error}")
 
 

@@ -12,7 +12,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.instants import CLOCK_KEYS
 from tmesh.formats.tables.numbers import parse_number, remove_digit_groups
 from tmesh.formats.tables.table import Column, Table, list_titles
-from tmesh.formats.tables.times import is_time, read_stamps
+from tmesh.formats.tables.times import check_whole_seconds, is_time, read_stamps
 from tmesh_robots.poses.logs.clocks import LogClock
 
 _STAMP = re.compile(r"(?i)(.*header[./_ ](time)?)?stamp([./_ ](secs?|[mun]?s))?|(.*[./])?sec")
@@ -74,6 +74,7 @@ def _read_seconds(table: Table, column: Column | None, nanoseconds: Column | Non
         cells = (row.cells[column.position] for row in rows)
         if valid := [at for at, cell in enumerate(cells) if _is_valid(cell)]:
             seconds[valid] = read_stamps(replace(table, rows=[rows[at] for at in valid]), column)
+    check_whole_seconds(table, seconds, nanoseconds)
     if nanoseconds:
         fractions = [parse_number(row.cells[nanoseconds.position]) for row in table.rows]
         seconds += np.array(fractions, float) / 1e9
