@@ -235,8 +235,7 @@ def test_a_compass_heading_and_an_unmarked_depth_are_doubted() -> None:
     heights = write_table(
         "r0.csv", "time,height", zip(site.times, site.truth[0, :, 2], strict=True)
     )
-    log = read_trails([site.write_odometry(), heights], ReadOptions(angles="radians"))
-    doubts = " ".join(log.doubts)
+    doubts = read_doubts(site.write_odometry(), heights)
     assert re.search("the yaw of 'r0' .* clockwise.* the heights of 'r0' .*north-east-down", doubts)
 
 
@@ -375,7 +374,7 @@ def test_the_command_tabulates_what_it_understood(capsys) -> None:
         "time": "60.0 s, from 0 s on",
         "poses of odometry": "242, at 2 Hz for each robot",
         "ranges": "847, at 2 Hz for each robot and target",
-        "units": "coordinates in m, angles in radians, ranges in mm",
+        "units": "coordinates in m, angles in rad, ranges in mm",
         "unused anchors": "1 (spare)",
         "unused columns": "1 (battery)",
     }

@@ -168,7 +168,7 @@ def settle_quantities(
     _check_lengths(table, [column for columns in quantities.values() for column in columns])
     groups = [[c for c in columns if c.key in ANGLE_KEYS] for columns in quantities.values()]
     bare = [angles for angles in groups if angles and not any(c.unit for c in angles)]
-    settled = {}
+    settled: dict[int, Column] = {}
     for angles in filter(None, groups):
         layout = TableLayout("map", Notation.ANGLES, angles)
         given = angle_unit if angles in bare or not bare else None

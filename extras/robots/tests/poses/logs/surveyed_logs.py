@@ -23,7 +23,7 @@ class Site:
     def is_flat(self) -> bool:
         return not self.truth[..., 2].any()
 
-    def write_odometry(self, header: str = "time,agent,x,y,z,yaw") -> str:
+    def write_odometry(self, header: str = "time,agent,x,y,z,yaw_rad") -> str:
         rows = (
             (time, f"r{robot}", *pose.round(4))
             for robot, poses in enumerate(self.odometry)
