@@ -62,7 +62,7 @@ def check_bag(path: Path, options: ReadOptions) -> bool:
         message = " ".join(log.notes)
     except InvalidInput as error:
         log, message = None, str(error)
-        assert message.startswith(f"{path}: ")
+        assert message.startswith((f"{path}: ", "--radios names"))  # the damage may hide a robot
     assert "Cc" not in map(unicodedata.category, message)
     if log is None:
         return False

@@ -102,8 +102,7 @@ def test_the_default_puts_the_margins_into_each_constrained_stage(folder):
 
 def test_a_slow_edge_fails_no_layout_without_margins(folder, monkeypatch):
     monkeypatch.setenv("FAULT_SLEW", "slow")
-    (folder / "timing-slow.done").unlink()
-    assert main(["layout", BLOCK, f"--folder={folder}"]) == 0
+    assert main(["layout", BLOCK, f"--folder={folder}", "--no-margins"]) == 0
     assert "| max-slew violations at the worst corner | 2 |" in (folder / "report.md").read_text()
 
 
@@ -159,7 +158,7 @@ def test_no_repair_sees_a_clock_tree_without_its_wires(finished):
     """OpenROAD estimates no wires for a clock that is still ideal."""
     stages = (finished / "calls.txt").read_text().split("read_liberty")
     repairs = [stage for stage in stages if "repair_timing" in stage]
-    assert len(repairs) == 4
+    assert len(repairs) == 8
     for stage in repairs:
         assert stage.index("set_propagated_clock") < stage.index("estimate_parasitics")
 

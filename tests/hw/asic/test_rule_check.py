@@ -68,7 +68,7 @@ def test_a_block_that_passes_each_check_is_signed_off_without_density(finished):
     assert report["is_signed_off"]
     assert list(report["omissions"]) == ["IHP's density rules"]
     text = (finished / "report.md").read_text()
-    assert "**The block is signed off.**" in text
+    assert f"**Signed off at {report['signed_off_mhz']} MHz.**" in text
     assert "| they hold for a whole chip, after its metal fill | not run |" in text
     databases = {path.name for path in finished.glob("*.l*db")}
     assert databases == {"drc-main.lyrdb", "drc-maximal.lyrdb", "drc-antenna.lyrdb", "lvs.lvsdb"}

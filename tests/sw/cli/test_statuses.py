@@ -84,7 +84,7 @@ def enter_place(place, monkeypatch):
 def test_verify_succeeds_only_if_a_script_may_act(words, reason, capsys):
     status = 0 if reason is None else 1
     assert main(["verify", *words]) == status
-    assert "members signed it" in capsys.readouterr().out
+    assert ("members signed it" in capsys.readouterr().out) == (not status or len(words) == 1)
     assert main(["verify", *words, "--json"]) == status
     fields = json.loads(capsys.readouterr().out)
     assert fields["resource"] == DECISIONS[words[0]][0]

@@ -77,6 +77,10 @@ class Clock(asyncio.SelectorEventLoop):
     def time(self) -> float:
         return self.now
 
+    async def shutdown_default_executor(self, timeout: float | None = None) -> None:
+        """Await the threads without a timeout, which simulated time would reach at once."""
+        await super().shutdown_default_executor()
+
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:  # type: ignore[override]
         """Without a thread, as time would pass until it answers."""
         return socket.getaddrinfo(host, port, **options)

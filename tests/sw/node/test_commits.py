@@ -49,7 +49,7 @@ async def test_both_checks_accept_only_the_commit_of_their_name(tmp_path, capsys
         for resource, evidence in cases.items():
             certificate, *_ = await decide_all(nodes, resource, evidence)
             file.write_bytes(certificate.encoded)
-            assert main(verify) == 0
+            assert main(verify) == (resource in ("abort", "none", "tie"))
             lines.add(capsys.readouterr().out.splitlines()[0].removeprefix(resource))
             for name in NAME, DECOMPOSED_NAME:
                 assert certificate.commits(name) == (resource == "paid")

@@ -231,17 +231,16 @@ async def test_a_board_fuses_unless_it_lacks_eigenvectors(
 def test_commands_limit_a_belief_take_the_next_number_and_refuse_an_unbacked_value(
     tmp_path, run_command
 ):
-    folders, proof = make_swarm(tmp_path, 4, window=0.2), tmp_path / "pad.cert"
+    folders, proof = make_swarm(tmp_path, 4, witnesses=1, window=0.2), tmp_path / "pad.cert"
     verify = "verify", proof, "--swarm", folders[0] / "swarm.json"
     with serving(folders):
         for folder in folders[1:]:
             run_command("node", "believe", folder, "pad", "west", "--numbers=0-1", "--max-age=600")
-        for number, (value, status) in enumerate([("west", 0), ("west", 0), ("east", 2)]):
+        for number, (value, status) in enumerate([("west", 0), ("west", 0), ("east", 1)]):
             words = "pad", "east", "--number", "next", "--certificate", proof
-            shown = run_command("node", "decide", folders[0], *words)
+            shown = run_command("node", "decide", folders[0], *words, status=status)
             assert (shown.out, f"this is number {number}\n" in shown.err) == (f"{value}\n", True)
-            run_command(*verify)
-            refusal = run_command(*verify, "--backed", status=status).err
+            refusal = run_command(*verify, status=status).err
             assert ("genuine, but its value is not backed" in refusal) == bool(status)
         for command, option in (("decide", "--number=-1"), ("believe", "--numbers=3-1")):
             assert (

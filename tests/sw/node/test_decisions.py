@@ -33,7 +33,7 @@ async def test_two_lists_of_outcomes_are_one_decision(tmp_path):
 
 @simulated
 async def test_callers_within_the_window_count_and_later_ones_learn_it(tmp_path):
-    async with running(make_swarm(tmp_path, 5)) as nodes:
+    async with running(make_swarm(tmp_path, 5, witnesses=1)) as nodes:
         for number, (delay, winner, late) in enumerate([(0.2, "west", False), (3, "east", True)]):
             first = asyncio.create_task(
                 nodes[0].decide("pad", {"east": 0.51, "west": 0.49}, number)
@@ -75,7 +75,7 @@ async def test_a_caller_that_signs_after_the_others_have_decided_is_late(
 
 @simulated
 async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path):
-    async with running(make_swarm(tmp_path)) as nodes:
+    async with running(make_swarm(tmp_path, witnesses=1)) as nodes:
         split(0, 1)
         first = asyncio.create_task(nodes[0].decide("pad", EAST))
         await asyncio.sleep(3)
@@ -87,7 +87,7 @@ async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path
 
 @simulated
 async def test_beliefs_outlast_restarts_extra_labels_and_spellings(tmp_path):
-    folders = make_swarm(tmp_path)
+    folders = make_swarm(tmp_path, witnesses=1)
     bridge, south = (unicodedata.normalize("NFD", text) for text in ("Brücke", "süd"))
     async with running(folders) as nodes:
         for node in nodes[1:]:
@@ -155,7 +155,7 @@ async def test_robots_align_and_read_results_in_their_own_frames(tmp_path):
 
 @simulated
 async def test_all_nodes_read_a_choice_and_nobody_can_relabel_it(tmp_path):
-    folders = make_swarm(tmp_path)
+    folders = make_swarm(tmp_path, witnesses=1)
     swarm = Home(folders[0]).swarm
     async with running(folders) as nodes:
         watched = asyncio.ensure_future(anext(nodes[2].watch()))

@@ -83,7 +83,7 @@ async def test_a_node_catches_up_on_a_map_with_hundreds_of_the_longest_names(tmp
 
 @simulated
 async def test_a_change_of_members_ends_sightings_and_marks_the_old_map(tmp_path):
-    world, old = World(4), make_swarm(tmp_path / "old")
+    world, old = World(4), make_swarm(tmp_path / "old", witnesses=1)
     new = [*old[:3], *make_folders(tmp_path / "new", 1)]
     async with running(old) as nodes:
         for agent, node in enumerate(nodes):

@@ -21,7 +21,7 @@ from tmesh.support.errors import LinkError
 from .real_time import make_swarm, running
 from .swarms import EAST, WEST
 
-swarm = partial(make_swarm, rules=SectionRules(window=0.3))
+swarm = partial(make_swarm, rules=SectionRules(window=0.3, witnesses=1))
 
 
 def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path) -> None:

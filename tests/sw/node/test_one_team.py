@@ -17,7 +17,7 @@ from tmesh.node.health import explain_wait
 from tmesh.node.home import CARD, Home
 from tmesh.node.member_names import MemberNames
 
-from .swarms import Air, make_swarm, read_cards, running, simulated
+from .swarms import Air, decide_all, make_swarm, read_cards, running, simulated
 from .test_teams import TRUTH, certify_all
 
 LINKS = Path(__file__).parents[3] / "examples/protocol/testnet_links.csv"
@@ -28,7 +28,7 @@ async def test_all_members_certify_and_glue_as_one_team(tmp_path, capsys):
     folders = make_swarm(tmp_path)
     async with running(folders) as nodes:
         assert (await nodes[0].glue()).omitted == {"": "missing"}
-        await nodes[0].decide("pad", "east")
+        await decide_all(nodes, "pad", "east")
         first, *_ = await certify_all(nodes, 4)
         glued = await nodes[3].glue()
     for frames in (first.frames[""], glued.frames):

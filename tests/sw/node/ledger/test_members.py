@@ -112,7 +112,7 @@ async def test_new_members_finish_a_block_that_the_old_ones_had_locked(tmp_path,
 
 @simulated
 async def test_an_existing_swarm_gets_a_ledger_whose_slots_a_liar_had_spent(tmp_path, monkeypatch):
-    folders = swarms.make_swarm(tmp_path)
+    folders = swarms.make_swarm(tmp_path, witnesses=1)
     with monkeypatch.context() as patch:  # earlier releases take it for an ordinary slot
         patch.setattr(Slot, "is_of_ledger", False)
         async with running(folders) as nodes:
