@@ -46,7 +46,8 @@ MESSAGES = [
 ]
 
 OPTIONS = [
-    *(ReadOptions(kind=kind, every=1) for kind in ("point", "attitude", "choice", "map", "frames")),
+    *(ReadOptions(kind=kind, every=1, ignore=["frame_id"]) for kind in ("point", "attitude")),
+    *(ReadOptions(kind=kind, every=1) for kind in ("choice", "map", "frames")),
     ReadOptions(),
     ReadOptions(agent_frame="{}/odom"),
     ReadOptions(**NODES),

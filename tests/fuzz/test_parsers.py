@@ -151,7 +151,7 @@ def datagrams() -> tuple[list[bytes], Callable[[bytes], object]]:
             link_key(bytes([1 - me]) * 32).public_key().public_bytes_raw() for me in range(2)
         )
     )
-    hello = one.peers[1].session.hello(("", 2))
+    hello = one.peers[1].build_hello(("", 2)).data
     (answer,) = other.receive(hello, ("", 1), 0.0)
     (last,) = one.receive(answer.data, ("", 2), 0.0)
     other.receive(last.data, ("", 1), 0.0)

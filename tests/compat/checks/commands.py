@@ -1,6 +1,8 @@
 """Runs `tmesh` in this process, and reads its outputs."""
 
+import contextlib
 import csv
+import io
 import json
 import re
 from collections.abc import Iterator
@@ -10,7 +12,7 @@ from xml.etree import ElementTree
 
 from typer.testing import CliRunner
 
-from tmesh.cli import app
+from tmesh.cli import app, main
 from tmesh.simulation.campaigns import Store
 
 
@@ -87,8 +89,12 @@ def check_campaign(expected: Any) -> None:
 
 
 def verify(file: str) -> list[Any]:
-    output = run_tmesh(f"verify {file} --swarm swarm.json --json")
-    return [json.loads(line) for line in output.splitlines()]
+    """Return the results in a genuine file. A lone one without a backed value has the status 1."""
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        status = main(["verify", *file.split(), "--swarm", "swarm.json", "--json"])
+    results = [json.loads(line) for line in output.getvalue().splitlines()]
+    assert status == 0 or (status == 1 and not (results[0]["backed"] and results[0]["value"]))
+    return results
 
 
 def check_fused_table(arguments: str, released: list[Any], retired: set[str]) -> None:

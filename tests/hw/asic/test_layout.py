@@ -157,8 +157,9 @@ def test_only_a_large_block_gets_more_room_and_new_buffers(
 def test_no_repair_sees_a_clock_tree_without_its_wires(finished):
     """OpenROAD estimates no wires for a clock that is still ideal."""
     stages = (finished / "calls.txt").read_text().split("read_liberty")
-    repairs = [stage for stage in stages if "repair_timing" in stage]
-    assert len(repairs) == 8
+    first = ["clock_tree_synthesis" in stage for stage in stages].index(True)
+    repairs = [stage for stage in stages[first:] if "repair_timing" in stage]
+    assert len(repairs) == 7
     for stage in repairs:
         assert stage.index("set_propagated_clock") < stage.index("estimate_parasitics")
 

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from tests.sw.cli.test_node import call
+from tmesh.cli import main
 from tmesh.node.testnet import folders, running
 
 DECOMPOSED = "cafe\u0301"
@@ -21,11 +22,13 @@ def home(tmp_path_factory):
     "label",
     ["abort mission", "commit pay", "2.5", "inconclusive", "to: pad", f"abort {DECOMPOSED}"],
 )
-def test_decide_quotes_a_label_only_for_other_callers(home, label):
+def test_decide_quotes_a_label_only_for_other_callers(home, label, capsys):
     assert call("node", "decide", home, label, f"{label}=0.9", "other=0.1") == f"{label}\n"
     assert call("node", "decide", home, label, f"{label}=0.1", "other=0.9") == f"{label}\n"
-    for evidence in ["other"], ["--abstain"], ["--kind", "transaction", f"{label}=1"]:
+    for evidence in ["other"], ["--abstain"]:
         assert call("node", "decide", home, label, *evidence).startswith('"')
+    assert main(["node", "decide", str(home), label, "--kind", "transaction", f"{label}=1"]) == 1
+    assert capsys.readouterr().out.startswith('"')
 
 
 @pytest.mark.parametrize("label", ["abort mission", DECOMPOSED])
@@ -36,8 +39,9 @@ def test_a_single_label_comes_back_as_it_was_given(home, label):
 
 
 @pytest.mark.parametrize("name", ["abort mission", f"pay: {DECOMPOSED}"])
-def test_decide_quotes_a_name_only_for_a_rival(home, name):
+def test_decide_quotes_a_name_only_for_a_rival(home, name, capsys):
     command = "node", "decide", home, f"coin {name}", "--kind", "transaction"
     assert call(*command, f"{name}=0.9") == f"commit {name}\n"
     assert json.loads(call(*command, f"{name}=0.9", "--json"))["value"]["name"] == name
-    assert call(*command, "rival=0.9").startswith('commit "')
+    assert main([*map(str, command), "rival=0.9"]) == 1
+    assert capsys.readouterr().out.startswith('commit "')

@@ -18,7 +18,7 @@ from tmesh_hw.ip import package
 )
 def test_an_export_prints_only_its_paths(options, config, tmp_path, monkeypatch, capsys):
     # A real export is slow, and tests/hw/ip checks the exports.
-    monkeypatch.setattr(package, "write", lambda chosen, folder, _, part: [folder / f"{chosen}.v"])
+    monkeypatch.setattr(package, "write", lambda chosen, folder, *_: [folder / f"{chosen}.v"])
     assert main(["verilog", "--folder", str(tmp_path), *options]) == 0
     assert capsys.readouterr() == (f"{tmp_path / config}.v\n", "")
 

@@ -23,7 +23,7 @@ from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TickBounds
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, LinkError, NotSupported
 
-from .swarms import Air, make_folders, make_swarm, now, read_cards, running, simulated
+from .swarms import Air, decide_all, make_folders, make_swarm, now, read_cards, running, simulated
 from .test_control import serving
 
 CORNERS = {"a": [1, 0, 0], "b": [0, 2, 0], "c": [0, 0, 3], "d": [4, 4, 1]}
@@ -65,7 +65,7 @@ async def test_maps_follow_a_moving_robot_across_relays_in_time(tmp_path):
             )
             certificate.verify(Home(folders[0]).swarm.geneses)
         assert nodes[0].status()["streams"] == [{"resource": "where", "hertz": 10, "number": 8}]
-        assert (await nodes[0].decide("where", "east")).value == "east"  # slots are apart
+        assert (await decide_all(nodes, "where", "east"))[0].value == "east"  # slots are apart
     with pytest.raises(LinkError, match="stopped"):
         await anext(streams[0])
 

@@ -2,16 +2,16 @@
 
 import asyncio
 import json
+import shlex
 from pathlib import Path
 
 import pytest
-from typer.testing import CliRunner
 
 from tests.sw.node.swarms import decide_all, make_swarm, running, simulated, split
 from tests.test_released import run_nodes
 from tests.waiting import run_patiently
 from tmesh import Client, InvalidInput, Transaction
-from tmesh.cli import app
+from tmesh.cli import main
 from tmesh.cli.node_text import parse_words
 from tmesh.fusion import Ruling
 
@@ -64,7 +64,7 @@ async def test_an_inquiry_names_the_transaction(tmp_path):
 
 @simulated
 async def test_no_member_can_commit_a_stored_belief_again(tmp_path):
-    async with running(make_swarm(tmp_path)) as (caller, *others):
+    async with running(make_swarm(tmp_path, witnesses=1)) as (caller, *others):
         for node in others:
             node.believe("coin", ALICE)
         assert (await caller.decide("coin", ALICE)).value == PAID
@@ -81,22 +81,21 @@ async def test_automatic_numbers_and_streams_are_refused(tmp_path):
         assert node.status()["certificates"] == 0
 
 
-def test_the_commands_and_the_client_decide_and_verify(tmp_path, monkeypatch):
+def test_the_commands_and_the_client_decide_and_verify(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (folder,) = make_swarm(Path(), 1)
     decide = f"node decide {folder} coin --kind transaction"
 
-    def run_command(words):
-        result = CliRunner().invoke(app, words, catch_exceptions=False)
-        assert result.exit_code == 0, result.output
-        return result
+    def run_command(words, status=0):
+        assert main(shlex.split(words)) == status
+        return capsys.readouterr()
 
     def call_node():
-        assert run_command(f"{decide} 'pay Alice=50%'").stdout == "undecided pay Alice\n"
+        assert run_command(f"{decide} 'pay Alice=50%'", 1).out == "undecided pay Alice\n"
         assert Client(folder).decide("coin", ALICE, 1).value == PAID
-        lost = run_command(f"{decide} 'pay Bob=1' --number 1 --certificate coin.cert")
-        assert lost.stdout == "commit pay Alice\n"
-        assert LOSS in lost.stderr
+        lost = run_command(f"{decide} 'pay Bob=1' --number 1 --certificate coin.cert", 1)
+        assert lost.out == "commit pay Alice\n"
+        assert LOSS in lost.err
 
     async def serve():
         async with run_nodes([folder]):
@@ -104,9 +103,9 @@ def test_the_commands_and_the_client_decide_and_verify(tmp_path, monkeypatch):
 
     run_patiently(serve())
     verify = f"verify coin.cert --swarm {folder}/swarm.json --backed"
-    assert "commit pay Alice" in run_command(verify).stdout
-    assert "all lower numbers" in run_command(verify).stderr
-    assert json.loads(run_command(f"{verify} --json").stdout)["value"] == vars(PAID)
+    assert "commit pay Alice" in run_command(verify).out
+    assert "all lower numbers" in run_command(verify).err
+    assert json.loads(run_command(f"{verify} --json").out)["value"] == vars(PAID)
 
 
 @pytest.mark.parametrize("words", ["pay", "0.7", "=0.7", "pay=0,7", "pay=70", "a=1 b=1", "a=nan"])

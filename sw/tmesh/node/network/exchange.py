@@ -22,7 +22,7 @@ from tmesh.node.network.session import (
     HELLO,
     RUN_BYTES,
     VERSION,
-    Lane,
+    HelloLane,
     Session,
 )
 
@@ -49,7 +49,7 @@ RATE, BURST = 4e6, 4e6
 #: The least bytes that a received datagram or message counts as, for the work of handling it.
 LEAST_BYTES = 256
 
-#: The same limit for the answers to a peer's hellos, in each `Lane`.
+#: The same limit for the answers to a peer's hellos, in each `HelloLane`.
 HELLO_RATE, HELLO_BURST = 2e5, 2e5
 
 #: A message is sent only if the limit has room for it this many times, so short ones pass first.
@@ -110,13 +110,13 @@ class Peer:
         """Tell whether the peer was heard in the last `SILENCE` seconds."""
         return self.heard is not None and now - self.heard <= SILENCE
 
-    def find_lane(self, address: Address) -> Lane:
+    def find_lane(self, address: Address) -> HelloLane:
         """Return the lane of the hellos to and from an address."""
         if address in self.candidates:
-            return Lane.LISTED
+            return HelloLane.LISTED
         if address == self.address:
-            return Lane.CURRENT
-        return Lane.SENDING if address == self.sending_from else Lane.OTHER
+            return HelloLane.CURRENT
+        return HelloLane.SENDING if address == self.sending_from else HelloLane.OTHER
 
     def may_move_to(self, proven: Address, now: float) -> bool:
         """Tell whether the link should use an address that has just answered a challenge.
@@ -124,7 +124,7 @@ class Peer:
         An outsider that passes hellos on can give such a proof, but it gets no data to pass on. So
         a link that works moves only to a listed address, or to the source of the peer's data.
         """
-        return self.find_lane(proven) != Lane.OTHER or not self.is_answering(now)
+        return self.find_lane(proven) != HelloLane.OTHER or not self.is_answering(now)
 
     def build_hello(self, to: Address) -> Datagram:
         """Return a hello that challenges an address."""

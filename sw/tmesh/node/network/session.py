@@ -45,7 +45,7 @@ _NONCE_PAD = bytes(NONCE_BYTES - COUNTER.size)
 _HELLO_START, _DATA_START = HEAD.size + NONCE_BYTES, HEAD.size + COUNTER.size
 
 
-class Lane(enum.Enum):
+class HelloLane(enum.Enum):
     """The class of an address. No traffic in one lane can use up or spoil the hellos of another."""
 
     LISTED = "on the peer's card"
@@ -79,7 +79,7 @@ class Session:
         self._me, self._secret, self._swarm, self._run = me, secret, swarm, run
         self._hellos = self._derive_cipher(b"hello")
         #: The secrets of the open challenges. A proof uses up that of its lane.
-        self._asking = defaultdict[Lane, bytes](lambda: secrets.token_bytes(32))
+        self._asking = defaultdict[HelloLane, bytes](lambda: secrets.token_bytes(32))
         self._theirs = b""
         self._sent, self._window = 0, ReplayWindow()
 
@@ -93,12 +93,12 @@ class Session:
         """The random id that the peer generated at its last start; empty before the handshake."""
         return self._theirs
 
-    def hello(self, address: object, lane: Lane = Lane.LISTED) -> bytes:
+    def hello(self, address: object, lane: HelloLane = HelloLane.LISTED) -> bytes:
         """Return a handshake datagram, whose answer will prove the peer reachable at `address`."""
         return self._encode_hello(self._make_challenge(address, lane), _NOTHING)
 
     def greet(
-        self, data: bytes, source: object, *, known: bool, lane: Lane = Lane.LISTED
+        self, data: bytes, source: object, *, known: bool, lane: HelloLane = HelloLane.LISTED
     ) -> Greeting | None:
         """Handle a handshake datagram that came from the address `source`.
 
@@ -151,7 +151,7 @@ class Session:
         self._receiving = self._derive_cipher(run + self._run)
         self._window = ReplayWindow()
 
-    def _make_challenge(self, address: object, lane: Lane) -> bytes:
+    def _make_challenge(self, address: object, lane: HelloLane) -> bytes:
         """Return a handshake challenge; echoing it proves that a peer receives at `address`."""
         text = repr(address).encode()
         return hashlib.blake2b(text, digest_size=QUESTION_BYTES, key=self._asking[lane]).digest()

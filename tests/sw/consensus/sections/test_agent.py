@@ -308,14 +308,17 @@ def test_offers_count_on_after_a_restart():
     assert signed == [(PAD, Topic(Form.OFFER, 8)), (DOCK, Topic(Form.OFFER, 9))]
 
 
-def test_the_33rd_slot_replaces_the_first_after_a_whole_turn_and_needs_a_signed_offer():
+def test_the_41st_call_takes_an_express_place_after_a_turn_and_needs_a_signed_offer():
     agent = make_agent()
-    effects = [effect for slot in SLOTS[:33] for effect in agent.open(slot, "east")]
-    assert read_signed(effects) == [(slot, OPENINGS) for slot in SLOTS[:32]]
+    effects = [effect for slot in SLOTS[:41] for effect in agent.open(slot, "east")]
+    assert [slot for slot, topic in read_signed(effects) if topic == OPENINGS] == SLOTS[:40]
     (turn,) = (timer for timer in pick(SetTimer, effects) if not timer.timer[0])
-    signed = read_signed(agent.expire(turn.timer) + agent.expire(turn.timer))
-    assert signed[-2:] == [(SLOTS[32], Topic(Form.OFFER, 32)), (SLOTS[32], OPENINGS)]
-    assert list(agent.instances) == [slot.id for slot in SLOTS[1:33]]
+    signed = read_signed(agent.expire(turn.timer))
+    assert signed == [(SLOTS[40], Topic(Form.OFFER, 9)), (SLOTS[40], OPENINGS)]
+    assert list(agent.instances) == [slot.id for slot in SLOTS[:32] + SLOTS[33:41]]
+
+    agent.expire(turn.timer)  # the displaced slot takes turns with the first 32
+    assert list(agent.instances) == [slot.id for slot in [*SLOTS[1:32], *SLOTS[33:41], SLOTS[32]]]
 
 
 @both_relays
