@@ -90,11 +90,9 @@ def test_wide_dissent_shows_beside_backed(capsys: Capture, text, line, column, s
     assert (row["backed"], float(row[column])) == ("True", pytest.approx(spread, abs=0.02))
 
 
-@pytest.mark.parametrize(("reach", "is_noted"), [(1, True), (3, False)])
-def test_backed_frames_that_one_liar_could_turn_get_a_note(capsys, reach: int, is_noted) -> None:
-    """With a reach of 1, the last agent hangs on a single link to a triangle."""
-    pairs = itertools.permutations(range(4), 2)
-    rows = [f"{i},{j},0\n" for i, j in pairs if max(i, j) < 3 or abs(i - j) <= reach]
+@pytest.mark.parametrize(("groups", "is_noted"), [(["012", "234"], True), (["01234"], False)])
+def test_backed_frames_that_one_liar_could_turn_get_a_note(capsys, groups, is_noted) -> None:
+    rows = [f"{i},{j},0\n" for group in groups for i, j in itertools.permutations(group, 2)]
     assert fuse_text("source,target,yaw_deg\n" + "".join(rows), "--output out.csv") == 0
     assert read_output()[0]["backed"] == "True"
     assert ("1 liar might turn some unnoticed" in capsys.readouterr().err) == is_noted
