@@ -9,6 +9,7 @@ from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.transactions.causes import name_possible_causes
 from tmesh.fusion.transactions.kind import Transaction
 from tmesh.fusion.value import get_ruling
+from tmesh.node.result_text import EARLIER_COMMIT
 from tmesh.support.text import quote_text
 
 
@@ -27,6 +28,10 @@ def explain_refusal(certificate: Certificate, commits: Iterable[str] = ()) -> st
 
 def explain_loss(certificate: Certificate, stated: Evidence | None) -> str | None:
     """Say why a caller that has `stated` this evidence must not act on a certificate."""
+    if _find_transaction(certificate) is not None:
+        for warning in getattr(certificate, "warnings", ()):
+            if warning.endswith(EARLIER_COMMIT):
+                return warning
     if isinstance(stated, Transaction):
         return explain_refusal(certificate, [stated.name])
     if stated is not None and (name := _find_transaction(certificate)) is not None:

@@ -8,13 +8,12 @@ import typer
 from tmesh.cli.amounts import parse_amount
 from tmesh.cli.ledger_files import backup, merge, sweep
 from tmesh.cli.ledger_options import KEY_NAMES, expect_commit, report_commit, report_failure
-from tmesh.cli.ledger_options import NO_COMMIT as NO_COMMIT
 from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
 from tmesh.cli.ledger_queries import Owner as Owner
 from tmesh.cli.ledger_queries import balance, coins, history, lookup, receipt, watch
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson
-from tmesh.cli.outputs import check_proof_file
+from tmesh.cli.outputs import RECEIPT, check_proof_file
 from tmesh.cli.quick_command import QuickCommand
 from tmesh.support.errors import InvalidInput
 
@@ -59,7 +58,7 @@ def issue(
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
-    check_proof_file("--receipt", receipt)
+    check_proof_file(RECEIPT, receipt)
     with expect_commit(call_id := choose_id(call_id), as_json):
         order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).issue(order, to, call_id, timeout)
@@ -89,7 +88,7 @@ def pay(
     """
     from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
 
-    check_proof_file("--receipt", receipt)
+    check_proof_file(RECEIPT, receipt)
     with expect_commit(call_id := choose_id(call_id), as_json):
         order = Order(parse_amount(amount), asset, memo, team)
         result = LedgerRequests(folder).pay(order, to, issuer, call_id, timeout)
@@ -118,7 +117,7 @@ def submit(
     from tmesh.node.client import Client
     from tmesh.node.ledger.plain import describe_receipt
 
-    check_proof_file("--receipt", receipt)
+    check_proof_file(RECEIPT, receipt)
     transfers = read_transfers(transfer)
     if receipt is not None and len(transfers) != 1:
         raise InvalidInput(f"--receipt: {transfer} has {len(transfers):,} transfers, and not one")

@@ -5,7 +5,8 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.ledger_options import KEY_NAMES, NO_COMMIT
+from tmesh.cli.entry import UNMET
+from tmesh.cli.ledger_options import KEY_NAMES
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, Force
 from tmesh.cli.outputs import LEDGER, check_files
@@ -98,4 +99,4 @@ def merge(
     if picture is not None:
         draw_history(history, picture, focus=focus)
     if history.pruned or history.captured:
-        raise typer.Exit(NO_COMMIT)
+        raise typer.Exit(UNMET)

@@ -8,16 +8,13 @@ from typing import Annotated, Any
 
 import typer
 
-from tmesh.cli.entry import Interrupted
+from tmesh.cli.entry import UNMET, Interrupted
 from tmesh.cli.node import TIMED_OUT
 from tmesh.support.text import escape_controls, format_json
 
 KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
 
 ReceiptFile = Annotated[Path | None, typer.Option(help="Write the receipt to this file.")]
-
-#: The exit status of a refused transfer, and of a history with a pruned one.
-NO_COMMIT = 1
 
 
 @contextlib.contextmanager
@@ -42,7 +39,7 @@ def report_failure(error: Exception, as_json: bool) -> int:
     if as_json:
         print(format_json({"error": str(error), **describe_failure(error)}))
     # A refusal names an id only if that call's transfer is in doubt.
-    return NO_COMMIT if isinstance(error, Refused) and error.id is None else TIMED_OUT
+    return UNMET if isinstance(error, Refused) and error.id is None else TIMED_OUT
 
 
 def report_commit(commit: dict[str, Any], folder: Path, file: Path | None, as_json: bool) -> None:

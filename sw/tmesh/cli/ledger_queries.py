@@ -16,7 +16,7 @@ from tmesh.cli.ledger_options import (
 )
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, print_warning
-from tmesh.cli.outputs import check_proof_file
+from tmesh.cli.outputs import RECEIPT, check_proof_file
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import format_json
 
@@ -129,7 +129,7 @@ def lookup(
     """
     from tmesh.node.ledger.requests import LedgerRequests
 
-    check_proof_file("--receipt", receipt)
+    check_proof_file(RECEIPT, receipt)
     with expect_commit(call_id, as_json):
         commit = LedgerRequests(folder).look_up(call_id)
     if commit is None:
@@ -152,7 +152,7 @@ def receipt(
     """
     from tmesh.node.ledger.requests import LedgerRequests
 
-    check_proof_file("--receipt", receipt)
+    check_proof_file(RECEIPT, receipt)
     if not _TRANSFER_ID.fullmatch(transfer):
         advice = "for the --id of a call, use `tmesh ledger lookup`"
         raise InvalidInput(f"transfer: its id has 16 to 64 hexadecimal digits; {advice}")

@@ -191,7 +191,7 @@ def decide(
         typer.Option(
             metavar="NUMBER",
             help="Number of the decision on this resource. Each number is decided only once; "
-            "`next` takes the next unspent one.",
+            "`next` takes the next unspent one, except for a transaction.",
         ),
     ] = "0",
     certificate: Annotated[
@@ -211,7 +211,7 @@ def decide(
     """Open a decision with this node's evidence, and wait for the certificate.
 
     The exit status is 1 for an abort, for a result that is undecided, unbacked or without a value,
-    and if another transaction than this node's has won.
+    and if another transaction has won this number or, as far as the node knows, a lower one.
     """
     from tmesh.cli.demands import explain_loss
     from tmesh.cli.node_text import (
@@ -222,14 +222,14 @@ def decide(
         print_notes,
         print_result,
     )
-    from tmesh.cli.outputs import check_proof_file
+    from tmesh.cli.outputs import CERTIFICATE, check_proof_file
     from tmesh.node.client import Client
     from tmesh.node.member_names import MemberNames
     from tmesh.node.replies import describe_result
     from tmesh.support import checks
     from tmesh.support.files import replacing
 
-    check_proof_file("--certificate", certificate)
+    check_proof_file(CERTIFICATE, certificate)
     view = parse_view_options(sensor, up, position)
     names = MemberNames(folder)
     stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view, names)
@@ -241,6 +241,8 @@ def decide(
             result = Client(folder, seconds).decide(resource, stated, wanted)
     except TimeoutError:
         raise Unmet(f"no certificate after {seconds:g} s: {explain()}", status=TIMED_OUT) from None
+    except KeyboardInterrupt:
+        raise Interrupted("the node keeps this evidence, and the decision continues") from None
     if certificate is not None:
         with replacing(certificate) as new:
             new.write_bytes(result.encoded)

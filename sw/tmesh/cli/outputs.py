@@ -1,5 +1,6 @@
 """Checking that a command's output files are writable, and overwrite nothing that is needed."""
 
+import codecs
 import contextlib
 import os
 import re
@@ -17,15 +18,18 @@ _NODE_FILES = (
     *("seals/*/*", "successors/*/*"),
 )
 
-_PROOF = "a certificate or a receipt"
+CERTIFICATE, RECEIPT = "a certificate", "a receipt"
 LEDGER, SWARM_FILE = "a ledger or its backup", "a swarm file"
 
 #: The first bytes of the files that no command could make again, wherever they lie.
 _STARTS = {
-    _PROOF: re.compile(rb"[\x80-\x97](?:[\x60-\x77]|\x78.)tmesh ", re.DOTALL),
+    CERTIFICATE: re.compile(rb"[\x80-\x97].{1,2}tmesh (?:\w+ )?certificate", re.DOTALL),
+    RECEIPT: re.compile(rb"[\x80-\x97].tmesh receipt"),
     "a recording": re.compile(b"897818" + b"tmesh tick".hex().encode()),
+    "a receipt in hexadecimal": re.compile(b"[89][0-9a-f]6f" + b"tmesh receipt".hex().encode()),
+    "a secret key": re.compile(rb"[0-9a-f]{64}\s*\Z"),
     LEDGER: re.compile(b"SQLite format 3\0"),
-    SWARM_FILE: re.compile(rb'{\s*"(?:faults|members)":'),
+    SWARM_FILE: re.compile(rb'{\s*"(?:earlier|faults|members)":'),
 }
 
 
@@ -42,8 +46,8 @@ def check_files(
 
     Reserved files in any node's folder, such as its secret key, also raise `InvalidInput`.
     `node_files` lists the reserved file names that this command may write, such as "swarm.json".
-    So does an existing certificate, recording, ledger or swarm file, unless that is the outputs'
-    `content`.
+    So does an existing certificate, recording, key, ledger or swarm file, unless that is the
+    outputs' `content`.
     """
     roles = {_identify_file(path): f"the input {path}" for path in inputs if path is not None}
     wanted = {option: path for option, path in outputs.items() if path is not None}
@@ -55,17 +59,20 @@ def check_files(
             role = "a file of a node"
         if role == option and (present := _name_content(path)) not in (None, content):
             role = present
+        if role == option == "--json" and _read_start(path).lstrip()[:1] not in b"{[":
+            role = "a file that is not JSON"  # in other commands, that option is a bare flag
         if role != option:
             raise InvalidInput(f"{option} '{path}' would replace {role}; use another name")
     for path in wanted.values():
         check_writable(path)
 
 
-def check_proof_file(option: str, path: Path | None) -> None:
-    """Check the file for a certificate or a receipt, which may replace only an earlier one."""
-    check_files({option: path}, content=_PROOF)
-    if path is not None and _read_start(path) and _name_content(path) != _PROOF:
-        raise InvalidInput(f"{option} '{path}' exists, and is not {_PROOF}; use another name")
+def check_proof_file(sort: str, path: Path | None) -> None:
+    """Check the file for a `CERTIFICATE` or a `RECEIPT`, which may replace only an earlier one."""
+    option = f"--{sort.split()[-1]}"
+    check_files({option: path}, content=sort)
+    if path is not None and _read_start(path) and _name_content(path) != sort:
+        raise InvalidInput(f"{option} '{path}' exists, and is not {sort}; use another name")
 
 
 def _name_content(path: Path) -> str | None:
@@ -78,7 +85,7 @@ def _read_start(path: Path) -> bytes:
     with contextlib.suppress(OSError):  # `check_writable` names the cause
         if path.is_file():
             with path.open("rb") as file:
-                return file.read(64)
+                return file.read(128).removeprefix(codecs.BOM_UTF8)
     return b""
 
 

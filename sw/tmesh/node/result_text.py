@@ -27,6 +27,9 @@ _FLOAT = r"-?\d+(\.\d+|(\.\d+)?e[-+]\d+)"
 #: The results of other kinds: none, coordinates, and the places of frames or maps.
 _OTHER_RESULTS = re.compile(rf"^inconclusive$|^\[?{_FLOAT}(,?\s{_FLOAT})*\]?$|={_FLOAT},{_FLOAT}")
 
+#: The end of a node's warning that it holds a commit under a lower number.
+EARLIER_COMMIT = "of this resource has already committed a transaction"
+
 
 def format_slot(slot: Slot) -> str:
     """Return a slot's resource, followed by its number unless that is 0."""

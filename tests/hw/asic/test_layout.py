@@ -100,6 +100,14 @@ def test_the_default_puts_the_margins_into_each_constrained_stage(folder):
     assert report["omissions"]["IHP's DRC"] == "it needs --rule-check"
 
 
+def test_a_layout_keeps_a_users_own_report(tmp_path, monkeypatch, capsys):
+    put_stand_in_on_path(tmp_path, monkeypatch)
+    (tmp_path / "report.md").write_text("Mine.")
+    assert main(["layout", BLOCK, f"--folder={tmp_path}"]) == 2
+    assert "it is not of a layout" in capsys.readouterr().err
+    assert (tmp_path / "report.md").read_text() == "Mine."
+
+
 def test_a_slow_edge_fails_no_layout_without_margins(folder, monkeypatch):
     monkeypatch.setenv("FAULT_SLEW", "slow")
     assert main(["layout", BLOCK, f"--folder={folder}", "--no-margins"]) == 0

@@ -35,6 +35,9 @@ def original(tmp_path_factory):
         folder.rename(place / name)
     shutil.copy(place / "a/swarm.json", place)
     Recorder(place / "recording").add(make_certificate())
+    shutil.copy(place / "a/secret.key", place / "key")
+    (place / "marked").write_text((place / "swarm.json").read_text(), "utf-8-sig")
+    (place / "hex").write_text((place / "receipt").read_bytes().hex())
     (place / "notes").write_text("Buy milk.\n")
     (place / "points.csv").write_text("x,y\n1,2\n1,2\n1,3\n1,2\n")
     return place
@@ -53,7 +56,9 @@ def check_kept(command, name, reason, capsys):
     assert Path(name).read_bytes() == before
 
 
-@pytest.mark.parametrize("name", ["receipt", "certificate", "backup", "swarm.json", "recording"])
+@pytest.mark.parametrize(
+    "name", ["receipt", "certificate", "backup", "swarm.json", "recording", "key", "marked", "hex"]
+)
 @pytest.mark.parametrize("command", ["fuse points.csv --kind point --json", "run --report"])
 def test_no_output_replaces_signed_data(command, name, capsys):
     check_kept(f"{command} {name}", name, "would replace", capsys)
@@ -70,6 +75,16 @@ def test_no_output_replaces_signed_data(command, name, capsys):
 )
 def test_signed_data_replace_no_users_file(command, capsys):
     check_kept(f"{command} notes", "notes", "exists, and is no", capsys)
+
+
+def test_each_output_replaces_only_its_own_sort(capsys):
+    check_kept("fuse points.csv --kind point --json notes", "notes", "not JSON", capsys)
+    check_kept("node decide a way east --certificate receipt", "receipt", "a receipt", capsys)
+
+
+def test_a_run_replaces_the_certificates_of_the_last_one():
+    command = ["run", "teams", "--set=device=model", "--certificates=teams"]
+    assert [main(command), main(command)] == [0, 0]
 
 
 @pytest.mark.parametrize("output", ["swarm.json", "a/swarm.json"])

@@ -1,6 +1,7 @@
 """The status 0 means that a script may act, and `--json` has an object for each end."""
 
 import contextlib
+import dataclasses
 import json
 import shutil
 
@@ -113,6 +114,13 @@ def test_a_lone_tick_must_be_backed_but_a_recording_need_not(place):
 )
 def test_a_caller_may_act_unless_it_has_lost(place, name, stated, may_act):
     assert (explain_loss(read_certificate(place / name), stated) is None) == may_act
+
+
+def test_a_caller_must_not_act_on_a_second_commit_that_its_node_knows_of(place):
+    retry = read_certificate(place / "retry")
+    warning = "number 0 of this resource has already committed a transaction"
+    assert explain_loss(retry, EIGHT) is None
+    assert explain_loss(dataclasses.replace(retry, warnings=(warning,)), EIGHT) == warning
 
 
 @pytest.mark.parametrize(

@@ -159,8 +159,8 @@ def test_the_diagnostics_sort_each_stated_link_by_its_fate() -> None:
 
 
 def test_frames_are_backed_by_2f_plus_1_witnesses() -> None:
-    assert fuse(state_yaws({(0, 1): 0, (1, 2): 0}), 1).backed
-    assert not fuse([*state_yaws({(0, 1): 0}), None], 1).backed
+    assert fuse(state_yaws({(0, 1): 0, (1, 2): 0, (0, 2): 0}), 1).backed
+    assert not fuse([*state_yaws({(0, 1): 0}), None], 1).verdict.backed
 
 
 @pytest.mark.parametrize(("scatter", "granted"), [(4.3, True), (4.75, False)])

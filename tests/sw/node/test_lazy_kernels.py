@@ -32,11 +32,11 @@ def loads(monkeypatch):
     run_inline = InlineClock.run_in_executor
 
     def run(loop, executor, function, *arguments):
-        if arguments != (warm_up._compile_geometry,):
+        if function is not warm_up._compile_geometry:
             return run_inline(loop, executor, function, *arguments)
         starts.append(loop.time())
         future = loop.create_future()
-        loop.call_later(LOAD_SECONDS + 0.1 * len(starts), future.set_result, function(*arguments))
+        loop.call_later(LOAD_SECONDS + 0.1 * len(starts), future.set_result, function())
         return future
 
     monkeypatch.setattr(InlineClock, "run_in_executor", run)

@@ -62,7 +62,7 @@ def compilations(monkeypatch):
     starts, run_inline = [], InlineClock.run_in_executor
 
     def run(loop, executor, function, *arguments):
-        if arguments != (warm_up._compile_trails,):
+        if function is not warm_up._compile_trails:
             return run_inline(loop, executor, function, *arguments)
         starts.append(loop.time())
         future = loop.create_future()

@@ -61,6 +61,9 @@ def lay_out(
     if job.until != "synthesis":
         require_package("klayout", "layout", "a layout's picture")
     klayout = _find_rule_checker(job, show) if job.rule_check else None
+    if not force and not (folder / "lock").exists():
+        for taken in (*folder.glob("report.*"), *folder.glob("layout.*")):
+            raise InvalidInput(f"{taken}: it is not of a layout; give another --folder, or --force")
     check_writable(folder / "lock")
     with (folder / "lock").open("a") as lock:
         try:
@@ -84,7 +87,7 @@ def _read_signed_off_job(folder: Path) -> LayoutJob | None:
     try:
         report = json.loads((folder / "report.json").read_bytes())
         return LayoutJob(**report["job"]) if report["is_signed_off"] else None
-    except FileNotFoundError, ValueError, KeyError:
+    except FileNotFoundError, ValueError, KeyError, TypeError:
         return None
 
 

@@ -539,10 +539,13 @@ class SectionAgent:
     def _rotate_offers(self) -> None:
         self._is_rotating = False
         self._quotas.start_turn()
-        for slot in self._queue.rotate():
+        withdrawn = self._queue.rotate()
+        for slot in withdrawn:
             self._drop_if_unwanted(slot)
         for slot, rotations in list(self._queue.offered.items()):
-            if rotations == 2:  # a whole turn has passed, so the opening may have met a full quota
+            # After a whole turn, the opening may have met a full quota. The offers that take turns
+            # would also evict that of a block, which never leaves.
+            if rotations == 2 or (withdrawn and slot.is_of_ledger):
                 self._offer_slot(slot, signed=True)
 
     # Progress

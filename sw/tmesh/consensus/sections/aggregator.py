@@ -294,7 +294,8 @@ class Aggregator:
     def _post_note(self, note: Tally | Quorum, receivers: Iterable[int] | None) -> None:
         data = note.encode()
         for agent in [None] if receivers is None else sorted(receivers):
-            self._relay.post_note((type(note).__name__, agent), data, agent)
+            key: tuple[type, int | None] = type(note), agent
+            self._relay.post_note(key, data, agent)
 
     # Sums
 

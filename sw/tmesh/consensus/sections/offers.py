@@ -187,14 +187,16 @@ class OfferQueue:
     def rotate(self) -> list[Slot]:
         """Withdraw old offers to make room for queued slots, and return the withdrawn slots.
 
-        An offer is old if it was made before the previous call of this method. At most one offer is
-        withdrawn for each queued slot. A withdrawn slot goes to the back of the queue.
+        An offer is old if it was made before the previous call of this method. At most one regular
+        offer is withdrawn for each queued slot. A withdrawn slot goes to the back of the queue.
 
         Only the newest of the waiting calls may still skip the queue. They leave half of the
         express places to the calls of the next turn.
         """
         aged = (slot for slot in self._regular if self.offered[slot])
         leaving = list(itertools.islice(aged, len(self._line)))
+        if self._line:  # the newer offers of the others would evict an express one for good
+            leaving += [slot for slot in self._express if self.offered[slot]]
         for slot in leaving:
             self._withdraw(slot)
         self.offered = {slot: rotations + 1 for slot, rotations in self.offered.items()}

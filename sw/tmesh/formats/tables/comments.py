@@ -1,5 +1,6 @@
 """Finds the comments in a table's text, and the header that one of them may hold."""
 
+import csv
 import re
 from collections.abc import Iterator, Mapping
 
@@ -64,18 +65,24 @@ def check_comments(table: Table, comments: Mapping[int, str]) -> None:
         for place in range(width)
         if any(parse_share(row.cells[place]) is not None for row in rows)
     }
+    has_names = any(column.position == 0 and column.key == "agent" for column in table.columns)
     for line, comment in comments.items():
         is_spaced = re.match(_SPACED_MARK, comment)
         if line == table.header_line or (is_spaced and line < table.header_line):
             continue
         words = comment[: 1 << 16].lstrip("#%/ ")
-        parts = words.split() if table.separator == " " else words.split(table.separator)
+        parts = (
+            words.split()
+            if table.separator == " "
+            else next(csv.reader([words], delimiter=table.separator))
+        )
         cells = [clean_cell(part.strip(' "')) for part in parts] or [""]
         numbers = {place for place, cell in enumerate(cells) if parse_share(cell) is not None}
-        is_full = measure_width(Row(line, cells)) == width and cells != titles
-        if 0 in numbers and not cells[0].isdecimal():  # a measurement is no name
+        is_full = width in (len(cells), measure_width(Row(line, cells))) and cells != titles
+        # A measurement is no name.
+        if 0 in numbers and not cells[0].isdecimal() and not has_names:
             continue
-        if 0 in numeric - numbers and (is_spaced or width == 1):  # nor is a word among numbers
+        if 0 in numeric - numbers and (is_spaced or width == 1):  # nor a word among numbers
             continue
         has_numbers = (numeric & numbers) - {0} and (is_full or table.separator != " ")
         if has_numbers or (is_full and numeric <= {0}):

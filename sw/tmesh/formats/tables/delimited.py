@@ -378,8 +378,9 @@ def _score_separator(separator: str, rows: Sequence[Row], known_keys: Set[str]) 
     if not any(header.cells[1:]):  # a single column, which is plausible only with a known name
         return (False, known, len(rows) if known else 0)
     widths = [len(row.cells) for row in rows if len(row.cells) > 1]
-    # Spaces split titles and labels too, so they are the last resort.
-    splits = separator != " " and 2 * len(widths) >= len(rows)
+    # Spaces split titles and labels too, so they must give known titles and equal rows.
+    is_plain = known > 1 and set(widths) == {len(header.cells)} and "," not in "".join(header.cells)
+    splits = (separator != " " or is_plain) and 2 * len(widths) >= len(rows)
     return (splits, known, widths.count(len(header.cells)))
 
 
@@ -391,7 +392,8 @@ def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
 
     1. the first row with at least the median number of filled cells;
     2. the rows above that row;
-    3. the rows that follow an empty line, unless they hold decimal numbers.
+    3. the rows that follow an empty line, unless they hold decimal numbers;
+    4. the row below the first one, if all its cells are known titles, and not just single letters.
 
     Other rows are data, even if they contain known titles such as ``x`` and ``y``. In a file with a
     single column, every row is a candidate.
@@ -403,7 +405,12 @@ def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
     first_full = next(index for index, count in enumerate(filled) if count >= typical)
     after_gaps = [row for above, row in pairwise(rows) if row.line > above.line + 1]
     after_gaps = [row for row in after_gaps if not is_data(row, row)]
-    candidates = [rows[first_full], *rows[:first_full], *after_gaps] if typical else rows
+    below = [
+        row
+        for row in rows[first_full + 1 : first_full + 2]
+        if count_known(row.cells, known_keys) == len(row.cells) < len("".join(row.cells))
+    ]
+    candidates = [rows[first_full], *rows[:first_full], *after_gaps, *below] if typical else rows
     return max(candidates, key=lambda row: count_known(row.cells, known_keys))
 
 

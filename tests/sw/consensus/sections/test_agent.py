@@ -317,8 +317,8 @@ def test_the_41st_call_takes_an_express_place_after_a_turn_and_needs_a_signed_of
     assert signed == [(SLOTS[40], Topic(Form.OFFER, 9)), (SLOTS[40], OPENINGS)]
     assert list(agent.instances) == [slot.id for slot in SLOTS[:32] + SLOTS[33:41]]
 
-    agent.expire(turn.timer)  # the displaced slot takes turns with the first 32
-    assert list(agent.instances) == [slot.id for slot in [*SLOTS[1:32], *SLOTS[33:41], SLOTS[32]]]
+    agent.expire(turn.timer)  # the older express slots now take turns with the first 32
+    assert list(agent.instances) == [slot.id for slot in [*SLOTS[1:32], SLOTS[40], SLOTS[32]]]
 
 
 @both_relays

@@ -47,6 +47,20 @@ def test_200_slots_at_once_end_in_whichever_order_agents_open_them() -> None:
     assert all(swarm.list_results(slot) == 4 * [slot.number + 1] for slot in slots)
 
 
+@pytest.mark.parametrize("number", [0, 4, 5, 18, 19])
+def test_each_of_many_unanswered_calls_ends_once_it_has_witnesses(monkeypatch, number) -> None:
+    for name, limit in {"OFFERED_SLOTS": 4, "QUOTA": 8, "EXPRESS_SLOTS": 2}.items():
+        monkeypatch.setattr(offers, name, limit)
+    swarm, slots = Swarm(witnesses=2), [Slot("door", number) for number in range(20)]
+    for slot in slots:
+        swarm.call(0, "open", slot, "open")
+    swarm.run_until(25)
+    for agent in 1, 2, 3:
+        swarm.call(agent, "believe", slots[number], "open")
+    swarm.run_until(70)
+    assert swarm.list_results(slots[number]) == 4 * ["open"]
+
+
 def test_a_flood_of_slots_fills_only_the_quota_of_its_author() -> None:
     swarm = Swarm(scripted=[3], witnesses=2)
     offer_junk(swarm, range(300))

@@ -17,7 +17,8 @@ from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances,
 def check_frames(pairs, lies, noise=2, seed=0, share=1.0, *, flat=True):
     rotations, truth = measure_links(pairs, lies, noise, seed, flat=flat)
     result = tmesh.find_frames(pairs, rotations)
-    assert result.backed
+    assert (result.settled, result.ambiguous) == (True, False)
+    assert result.backed or nx.has_bridges(nx.Graph(pairs.tolist()))
     assert result.granted.mean() >= share
     least = refine_frames(pairs[lies == 0], rotations[lies == 0], truth)
     errors = (

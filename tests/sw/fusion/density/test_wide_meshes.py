@@ -83,7 +83,9 @@ def test_an_honest_mesh_of_uneven_width_degree_or_weight_is_neither_bent_nor_cut
     weights = 10 ** np.random.default_rng(1).uniform(0, decades, graph.size())
     pairs, rotations, truth = measure(graph, 2 / np.sqrt(weights))
     found = tmesh.find_frames(pairs, rotations, weights)
-    assert (found.backed, found.granted.all(), found.kept.all()) == (True, True, True)
+    assert (found.settled, found.granted.all(), found.kept.all()) == (True, True, True)
+    assert not found.ambiguous
+    assert found.backed or nx.has_bridges(graph)
     least = refine_frames(pairs, rotations, truth, weights)
     assert (
         measure_distances(found.frames, least).mean() < 0.2 * measure_distances(truth, least).mean()
