@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 import tmesh
-from tests.compat.checks.commands import check_keys, run_for_answer, run_tmesh, run_to_json
+from tests.compat.checks.commands import check_keys, run_for_answer, run_tmesh, run_to_json, verify
 from tests.compat.checks.core import SMALL_ENGINE, hash_results, read_complex, run_call, to_words
 from tests.compat.checks.exports import check_interface_and_bench
 from tests.compat.checks.nodes import ask_socket, move_to_free_ports, read_metric_names, run_nodes
@@ -275,7 +275,9 @@ def test_the_certificates_of_nodes_verify(file, release):
     if released["kind"] == "frames":
         check_verified_frames(file, released)
     else:
-        check_stored_value(run_for_answer(f"verify {file} --swarm swarm.json"), released)
+        (result,) = verify(file)
+        result.pop("error", None)
+        check_stored_value(result, released)
 
 
 @pytest.mark.parametrize("name", EXPECTED["journals"])

@@ -30,7 +30,8 @@ def trunk(tmp_path_factory):
     copy = tmp_path_factory.mktemp("trunk")
     for top in set(TOPS.values()):
         shutil.copytree(ROOT / top, copy / top, ignore=shutil.ignore_patterns("__pycache__"))
-    shutil.copy(ROOT / "Makefile", copy)
+    for name in "Makefile", ".python-version":
+        shutil.copy(ROOT / name, copy)
     for package in OWNERS:
         shutil.rmtree(copy / locate_package(package))
     # An editable install would still find the deleted packages in the checkout.

@@ -89,11 +89,11 @@ def check_campaign(expected: Any) -> None:
 
 
 def verify(file: str) -> list[Any]:
-    """Return the results in a genuine file. A lone one without a backed value has the status 1."""
+    """Return the results in a genuine file. Only a lone one that says why may have the status 1."""
     with contextlib.redirect_stdout(io.StringIO()) as output:
         status = main(["verify", *file.split(), "--swarm", "swarm.json", "--json"])
     results = [json.loads(line) for line in output.getvalue().splitlines()]
-    assert status == 0 or (status == 1 and not (results[0]["backed"] and results[0]["value"]))
+    assert status == ("it is genuine, but" in results[0].get("error", ""))
     return results
 
 

@@ -61,6 +61,7 @@ def test_the_cells_compute_the_bits_of_the_source() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("placer")
 def test_placed_cells_do_not_overlap(block: Netlist) -> None:
     places = place(block)
     widths = block.areas / ROW
@@ -73,6 +74,7 @@ def test_placed_cells_do_not_overlap(block: Netlist) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("placer")
 def test_trees_of_buffers_serve_all_loads_nearby(block: Netlist) -> None:
     places = place(block)
     tree, at = buffered(block, places)

@@ -18,7 +18,7 @@ from tmesh_lab.asic.placement import MACRO, lengths, measure_cells, place
 from tmesh_lab.asic.report import layouts
 from tmesh_lab.asic.timing import analyse, repair_hold
 
-pytestmark = pytest.mark.usefixtures("pdk")
+pytestmark = pytest.mark.usefixtures("placer")
 needs_timer = pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
 
 
@@ -28,7 +28,7 @@ def build_queue(name: str = "") -> BlockQueue:
 
 
 @pytest.fixture(scope="module")
-def queue(pdk: None) -> Netlist:
+def queue(placer: None) -> Netlist:
     return read(gates(build_queue()))
 
 
@@ -82,7 +82,7 @@ def test_a_layout_places_each_macro_of_its_netlist_on_the_die(tmp_path: Path) ->
 
 
 @pytest.fixture(scope="module")
-def engine(pdk: None, tmp_path_factory: pytest.TempPathFactory) -> dict:
+def engine(placer: None, tmp_path_factory: pytest.TempPathFactory) -> dict:
     figures = tmp_path_factory.mktemp("engine") / "asic.json"
     assert main(["measure", "asic", "ulx3s-25f-tensor", f"--json={figures}"]) == 0
     return json.loads(figures.read_text())[0]

@@ -73,6 +73,7 @@ def test_a_queue_that_always_writes_gets_no_open_gate(asap7, is_asap7):
     assert ties.isdisjoint(enables)
 
 
+@pytest.mark.usefixtures("placer")
 def test_the_netlist_for_librelane_has_no_assignment(tmp_path):
     queue = BlockQueue(4, depth=1024)  # its port has four spare bits, which share one net
     assert "assign" in read(gates(queue)).verilog
