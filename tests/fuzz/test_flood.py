@@ -53,7 +53,8 @@ async def decide(others: Sequence[Path], victim: Path, number: int) -> list[byte
     with mock.patch.object(UdpWire, "put", record):
         async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
             nodes = [await stack.enter_async_context(Node(one)) for one in others]
-            await nodes[0].decide("pad", {"east": 0.7, "west": 0.3}, number)
+            evidence = {"east": 0.7, "west": 0.3}
+            await asyncio.gather(*(node.decide("pad", evidence, number) for node in nodes))
             await await_condition(lambda: Client(victim).status()["certificates"] > number)
     return sent
 

@@ -140,7 +140,7 @@ class Netlist:
         return "\n".join([*lines, "endmodule", ""])
 
 
-_WRITE = "write_rtlil -readable -selected {out}"
+_WRITE = "write_rtlil -selected {out}"
 
 
 def synthesise(component: wiring.Component, *, compares: bool = False) -> str:

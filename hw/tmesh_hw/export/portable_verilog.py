@@ -93,7 +93,6 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
     check_name(name)
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog {out}")
-    text = text.replace(" = 1 *)", " = 32'd1 *)")  # as in the pinned exports
     text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')
     return add_waivers(_rewrite_memories(_name_delays(text)), WAIVED)
 
