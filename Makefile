@@ -75,6 +75,8 @@ PIP := $(BIN)/python -m pip $(PIP_INSTALL)
 # A pip from 22.3 on can fill the virtual environment from outside, which saves `venv` five seconds.
 OUTER_PIP := $(PYTHON) -m pip --python $(BIN)/python
 HAS_PIP = $(shell $(PYTHON) -c 'import pip; print(1 if tuple(map(int, pip.__version__.split(".")[:2])) >= (22, 3) else "")' 2>/dev/null)
+# A virtual environment of another Python is made anew.
+IS_CURRENT = $(shell $(BIN)/python -V 2>/dev/null | grep '^Python $(VERSION)\.')
 # uv is several times as fast as pip, but does not know the mirrors in pip's settings. The two
 # variables would break the build of PYNQ's package.
 install = unset BOARD PYNQ_JUPYTER_NOTEBOOKS; $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
@@ -84,7 +86,7 @@ $(VENV)/.uv: requirements/uv.lock .python-version
 	  || { echo "tmesh: the hardware's tools need Python $(VERSION), which $(PYTHON) is not; install it, or set PYTHON=/path/to/python$(VERSION)"; exit 2; }
 	@for tool in g++ perl; do command -v $$tool >/dev/null \
 	  || { echo "tmesh: $$tool not found; install it (Debian: apt-get install g++ perl)"; exit 2; }; done
-	@$(PYTHON) -m venv --clear $(if $(HAS_PIP),--without-pip) $(VENV) \
+	@$(PYTHON) -m venv $(if $(IS_CURRENT),,--clear) $(if $(HAS_PIP),--without-pip) $(VENV) \
 	  || { echo "tmesh: $(PYTHON) cannot make a virtual environment (Debian: apt-get install python3-venv)"; exit 2; }
 	$(call step,installing uv and pip,$(if $(HAS_PIP),$(OUTER_PIP),$(BIN)/python -m pip) $(PIP_INSTALL) --no-compile --require-hashes -r $<)
 	@touch $@
