@@ -199,7 +199,7 @@ async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
 
 @simulated
 async def test_a_change_of_members_ends_a_believed_trail_and_marks_the_old_map(tmp_path):
-    trails, old = draw_flight(4, 2).to_trails(), make_swarm(tmp_path / "old")
+    trails, old = draw_flight(4, 2).to_trails(), make_swarm(tmp_path / "old", witnesses=1)
     new = [*old[:3], *make_folders(tmp_path / "new", 1)]
     async with running(old) as nodes:
         for node, trail in zip(nodes, trails, strict=True):
@@ -275,7 +275,7 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_map(
         assert re.search(r"note: .* levels up to [\d.]+ m against 1 liar\n", decided.err)
         assert clients[1].final("where").verdict == expected.verdict
         assert "a trail is one JSON file" in run(*decide, 1, 2, status=2).err
-        assert "it is not JSON" in run(*decide, proof, status=2).err
+        assert "is not UTF-8" in run(*decide, proof, status=2).err
 
         for agent in (2, 3):
             stack.enter_context(clients[agent].stream("where", 2, max_age=600)).update(
