@@ -46,3 +46,10 @@ def test_the_version_can_rise_but_not_fall():
 def test_each_version_has_one_spelling(rule):
     with pytest.raises(InvalidInput, match=r"\Aledger: it must be false, true or 2"):
         SectionRules(ledger=rule)
+
+
+def test_a_new_genesis_states_the_present_methods():
+    rules = SectionRules.draft(ledger=True, f=12, window=3)
+    stated = rules.f, rules.arithmetic, rules.hashed_proposals, rules.ledger, rules.window
+    assert stated == (16, 5, True, 2, 3)
+    assert SectionRules.draft().ledger is False
