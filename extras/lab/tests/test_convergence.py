@@ -25,9 +25,10 @@ def start(n: int, count: int, seed: int) -> IntArray:
 
 
 @pytest.mark.long
-def test_the_search_for_4x4_eigenvalues_beats_nine_steps_but_not_ten() -> None:
+def test_the_search_for_4x4_eigenvalues_beats_seven_steps_but_not_ten() -> None:
+    _, largest = climb(start(4, 1_000, 1), 16, 7, 12, 1, eigenvalue_errors)
+    assert largest[7] > 4
     _, largest = climb(start(4, 1_000, 1), 16, 10, 12, 1, eigenvalue_errors)
-    assert largest[9] > 4
     assert largest[10] < bounds.INNER_EIGENVALUE[4]
 
 
