@@ -63,7 +63,9 @@ def check_bag(path: Path, options: ReadOptions) -> bool:
         message = " ".join(log.notes)
     except InvalidInput as error:
         log, message = None, str(error)
-        assert message.startswith((f"{path}: ", "--radios names"))  # the damage may hide a robot
+        files = path, *path.parent.glob("*.msg")
+        is_option = message.startswith("--radios names")  # the damage may hide a robot
+        assert is_option or message.startswith(tuple(f"{file}: " for file in files))
     assert "Cc" not in map(unicodedata.category, message)
     if log is None:
         return False
