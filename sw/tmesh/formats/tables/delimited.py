@@ -126,10 +126,10 @@ def parse_titled(path: Path, text: str, title: re.Pattern[str]) -> Table | None:
     else:
         unmarked = re.sub(r"(?m)^[ \t]*(#+|//) *", "", _tidy_text(text[:_SAMPLE_LETTERS]))
         samples = {separator: _sample_rows(path, unmarked, separator) for separator in _SEPARATORS}
-    found = [_find_titled(rows, title, separator) for separator, rows in samples.items()]
-    if not any(found):
+    headers = [_find_titled(rows, title, separator) for separator, rows in samples.items()]
+    if not any(headers):
         return None
-    _, separator, header = max(filter(None, found), key=itemgetter(0))
+    _, separator, header = max(filter(None, headers), key=itemgetter(0))
     position = samples[separator].index(header)
     if not title.fullmatch(header.cells[0]):  # the mark of a comment, and no unit
         header = Row(header.line, (header.cells[0].lstrip("% "), *header.cells[1:]))
