@@ -9,6 +9,14 @@ from .jacobi import TensorJacobi
 from .kronecker import TensorKronecker
 from .mac import TensorMac
 from .partial_trace import TensorPartialTrace
+from .step import TensorStep
 from .unit import TensorUnit
 
-__all__ = ["TensorJacobi", "TensorKronecker", "TensorMac", "TensorPartialTrace", "TensorUnit"]
+__all__ = [
+    "TensorJacobi",
+    "TensorKronecker",
+    "TensorMac",
+    "TensorPartialTrace",
+    "TensorStep",
+    "TensorUnit",
+]

@@ -41,6 +41,9 @@ from tmesh.support.errors import InvalidInput
 #: harmless.
 SLACK = 64
 
+#: The most fraction bits for which a step stays within int64, whatever its operands are.
+MAX_FRACTION = 24
+
 
 @dataclasses.dataclass(frozen=True)
 class Normalised:
@@ -161,6 +164,9 @@ def normalise(y: IntArray, f: int) -> Normalised:
         [y[..., 0, 0, 0] - y[..., 1, 1, 0], 2 * y[..., 0, 1, 0], 2 * y[..., 0, 1, 1]], axis=-1
     )
     numerators = np.where(vanished[..., None, None], np.int64(0), numerators)
+    # A larger numerator saturates all the same, but its shift could overflow int64.
+    limit = 1 << 61 - WEIGHT_BITS
+    numerators = np.clip(numerators, -limit, limit)
     scaled, flag = saturate(round_shift(numerators << shift[..., None, None], f + 1), f + 2, SLACK)
     products = scaled * g[..., None, None]
     z = round_shift((1 << (2 * f + 3)) + products[..., 0], f + 4)
