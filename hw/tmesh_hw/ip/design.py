@@ -82,6 +82,11 @@ class Design:
     cells: str = ""
 
     @property
+    def has_mailbox(self) -> bool:
+        """Whether packets travel through registers, instead of streams."""
+        return any(register.is_queue for register in self.registers)
+
+    @property
     def digest(self) -> str:
         """The first 128 bits of the Verilog's SHA-256, in hexadecimal."""
         return hashlib.sha256(self.verilog.encode()).hexdigest()[:32]
@@ -203,11 +208,18 @@ end package;
 
 def _litex(design: Design) -> str:
     lines = [f"class {name_python_class(design.name)}(Module):"]
-    lines += [f'    """{design.made_of}. sink, source: packets; bus: registers, if any."""', ""]
+    summary = "sink, source: packets; bus: registers, if any"
+    if design.has_mailbox:
+        summary = "bus: registers; ev: the interrupt, for `soc.irq.add`"
+    lines += [f'    """{design.made_of}. {summary}."""', ""]
     lines += ["    def __init__(self, platform):"]
     connected = ["i_aclk=ClockSignal()", "i_aresetn=~ResetSignal()"]
     if design.relax_hertz:
         connected.append(f'i_{RELAX_CLOCK}=ClockSignal("relax")')
+    if design.has_mailbox:
+        # The register `interrupt` is the only enable, so an `EventManager` would add nothing.
+        lines.append('        self.ev = stream.Record([("irq", 1)])')
+        connected.append("o_irq=self.ev.irq")
     for side, name in (("s_axis", "sink"), ("m_axis", "source"), ("s_axis_u", "sink_u")):
         members = {
             port.name.removeprefix(f"{side}_t"): port.width
@@ -256,7 +268,7 @@ def _c_header(design: Design) -> str:
     for register in design.registers:
         lines.append(f"#define {name}_{register.name.upper()} 0x{register.address:02X}")
     if design.config:
-        lines += declare_commands(design.name, design.config)
+        lines += declare_commands(design.name, design.config, design.has_mailbox)
     if design.packets:
         for command in getattr(design.packets.component, "commands", ()):
             lines.append(f"#define {name}_{command.name} 0x{command:02X}")
@@ -319,7 +331,7 @@ def _system_rdl(design: Design) -> str:
     lines = [f"addrmap {design.name} {{", f'  desc = "{design.made_of}";']
     lines += ["  default regwidth = 32;", "  default hw = rw;"]
     for register in design.registers:
-        access = "rw" if register.writable else "r"
+        access = "r" * register.readable + "w" * register.writable
         meaning = register.meaning.replace('"', "'")
         start = " = 0" if register.writable else ""
         field = f'field {{ desc = "{meaning}"; sw = {access}; }} value[31:0]{start};'
@@ -332,14 +344,15 @@ def tabulate_registers(registers: Sequence[Register]) -> Iterator[str]:
     yield "| address | register | access | meaning |"
     yield "|--:|---|---|---|"
     for register in registers:
-        access = "read, write" if register.writable else "read"
+        access = ", ".join(["read"] * register.readable + ["write"] * register.writable)
         yield f"| 0x{register.address:02X} | `{register.name}` | {access} | {register.meaning} |"
 
 
 def _page(design: Design) -> str:
     """Return the Markdown data sheet of a design: ports, packet words and timing."""
     clocks = "two clocks" if design.relax_hertz else "one clock"
-    lines = [f"# {design.name}", "", f"{design.made_of}. AXI4-Stream ports, {clocks}.", ""]
+    bus = "AXI4-Lite" if design.has_mailbox else "AXI4-Stream"
+    lines = [f"# {design.name}", "", f"{design.made_of}. {bus} ports, {clocks}.", ""]
     lines += ["| port | bits | direction | meaning |", "|---|--:|---|---|"]
     for port in design.ports:
         way = "out" if port.output else "in"
@@ -356,7 +369,7 @@ def _page(design: Design) -> str:
     if design.relax_hertz:
         lines += ["", "## Transfers", "", _DMA_FRAMING]
     if design.config:
-        lines += describe_commands(design.config)
+        lines += describe_commands(design.config, design.has_mailbox)
     if design.packets:
         lines.append("One clock of reset suffices. It drops all operations in progress.")
         lines += describe_block(design.packets, design.vendor)

@@ -1,15 +1,12 @@
 """Registers of the engine over AXI4-Lite."""
 
 import dataclasses
-from collections.abc import Mapping
+from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Module
-from amaranth.lib import wiring
+from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
-
-#: Bits of an address; registers are 32 bits wide.
-ADDRESS_BITS = 6
 
 #: "TMSH", the first letter in the lowest byte.
 MAGIC = int.from_bytes(b"TMSH", "little")
@@ -20,15 +17,26 @@ _OKAY, _SLVERR = 0b00, 0b10
 
 @dataclasses.dataclass(frozen=True)
 class Register:
-    """A 32-bit register at a byte address."""
+    """A 32-bit register at a byte address. If it `is_queue`, each access moves one word."""
 
     address: int
     name: str
     meaning: str
     writable: bool = False
+    is_queue: bool = False
+
+    @property
+    def readable(self) -> bool:
+        """Whether a read is allowed, as it is of all registers but a queue's input."""
+        return not (self.is_queue and self.writable)
 
 
-#: All registers. An access to another address is answered by SLVERR and changes nothing.
+def count_address_bits(registers: Sequence[Register]) -> int:
+    """Count the bits of the byte addresses of `registers`."""
+    return max(register.address for register in registers).bit_length()
+
+
+#: The registers of every engine. An access to another address gets SLVERR and changes nothing.
 REGISTERS = (
     Register(0x00, "identity", '"TMSH" in ASCII, T in the lowest byte'),
     Register(0x04, "version", "version of the packets"),
@@ -49,7 +57,7 @@ REGISTERS = (
 
 
 class AxiLiteRegisters(wiring.Component):
-    """An AXI4-Lite subordinate for the engine's control and status registers, `REGISTERS`.
+    """An AXI4-Lite subordinate for an engine's `registers`.
 
     It handles one read and one write at a time. A request is accepted one cycle after it is
     offered, and answered in the next. No output depends combinationally on an input (IHI 0022,
@@ -58,13 +66,15 @@ class AxiLiteRegisters(wiring.Component):
     Members
     -------
     aw*, w*, b*, ar*, r*: the five channels, named as in the AXI specification
-    control: the writable register
-    one input of 32 bits for each other register, by name
+    by its name, an output of 32 bits for each writable register, and an input for each other one.
+       A queue has a stream instead, which is offered or asked for a word in only one cycle. If it
+       moves none then, the access gets SLVERR.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, registers: Sequence[Register] = REGISTERS) -> None:
+        self._registers, address_bits = registers, count_address_bits(registers)
         members: dict[str, Any] = {
-            "awaddr": In(ADDRESS_BITS),
+            "awaddr": In(address_bits),
             "awvalid": In(1),
             "awready": Out(1),
             "wdata": In(32),
@@ -74,7 +84,7 @@ class AxiLiteRegisters(wiring.Component):
             "bresp": Out(2),
             "bvalid": Out(1),
             "bready": In(1),
-            "araddr": In(ADDRESS_BITS),
+            "araddr": In(address_bits),
             "arvalid": In(1),
             "arready": Out(1),
             "rdata": Out(32),
@@ -82,16 +92,13 @@ class AxiLiteRegisters(wiring.Component):
             "rvalid": Out(1),
             "rready": In(1),
         }
-        for register in REGISTERS:
-            members[register.name] = (Out if register.writable else In)(32)
+        for register in registers:
+            shape = stream.Signature(32) if register.is_queue else 32
+            members[register.name] = (Out if register.writable else In)(shape)
         super().__init__(members)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        values: Mapping[int, Any] = {
-            register.address >> 2: getattr(self, register.name) for register in REGISTERS
-        }
-        writable = {register.address >> 2 for register in REGISTERS if register.writable}
         # An address and its data are taken together, once the answer before them has left. Valid
         # signals stay until then.
         write, read = self.awready, self.arready
@@ -103,21 +110,40 @@ class AxiLiteRegisters(wiring.Component):
         with m.If(write):
             m.d.sync += [self.bvalid.eq(1), self.bresp.eq(_SLVERR)]
             with m.Switch(self.awaddr[2:]):
-                for word in writable:
-                    with m.Case(word):
-                        m.d.sync += self.bresp.eq(_OKAY)
-                        for n in range(4):
-                            with m.If(self.wstrb[n]):
-                                byte = values[word].word_select(n, 8)
-                                m.d.sync += byte.eq(self.wdata.word_select(n, 8))
+                for register in self._registers:
+                    if register.writable:
+                        with m.Case(register.address >> 2):
+                            self._write(m, register)
         with m.Elif(self.bready):
             m.d.sync += self.bvalid.eq(0)
         with m.If(read):
             m.d.sync += [self.rvalid.eq(1), self.rresp.eq(_SLVERR), self.rdata.eq(0)]
             with m.Switch(self.araddr[2:]):
-                for word, value in values.items():
-                    with m.Case(word):
-                        m.d.sync += [self.rresp.eq(_OKAY), self.rdata.eq(value)]
+                for register in self._registers:
+                    if register.readable:
+                        with m.Case(register.address >> 2):
+                            self._read(m, register)
         with m.Elif(self.rready):
             m.d.sync += self.rvalid.eq(0)
         return m
+
+    def _write(self, m: Module, register: Register) -> None:
+        target = getattr(self, register.name)
+        if register.is_queue:
+            m.d.comb += [target.valid.eq(self.wstrb.all()), target.payload.eq(self.wdata)]
+            with m.If(target.valid & target.ready):
+                m.d.sync += self.bresp.eq(_OKAY)
+            return
+        m.d.sync += self.bresp.eq(_OKAY)
+        for n in range(4):
+            with m.If(self.wstrb[n]):
+                m.d.sync += target.word_select(n, 8).eq(self.wdata.word_select(n, 8))
+
+    def _read(self, m: Module, register: Register) -> None:
+        source = getattr(self, register.name)
+        if register.is_queue:
+            m.d.comb += source.ready.eq(1)
+            with m.If(source.valid):
+                m.d.sync += [self.rresp.eq(_OKAY), self.rdata.eq(source.payload)]
+        else:
+            m.d.sync += [self.rresp.eq(_OKAY), self.rdata.eq(source)]

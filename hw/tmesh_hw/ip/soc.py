@@ -14,6 +14,7 @@ from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP, convert
 from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.ip.design import RELAX_CLOCK, Design
+from tmesh_hw.ip.instructions import summarise_engine
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.top import IpTop, ports
 from tmesh_hw.vendor import Xilinx
@@ -79,7 +80,7 @@ def design_engine(config: CoreConfig, name: str, part: str) -> Design:
     hertz = 1e12 / round(1e12 / config.clock_hz)
     return Design(
         name,
-        f"T-MESH engine for a DMA, {config}",
+        f"T-MESH engine for a DMA, {summarise_engine(config)}",
         write_verilog(config, name, part, build_digest(config)),
         ports(config, for_soc=True),
         hertz / SOC_CLOCK_RATIO,

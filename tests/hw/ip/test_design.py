@@ -47,7 +47,7 @@ def run(folder: Path, *command: str) -> str:
 def run_as_printed(folder: Path, commands: list[str]) -> str:
     """Run the `commands` of an example, without the tests' settings for Verilator."""
     path = f"PATH={Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-    faster = "MAKEFLAGS=OPT_FAST=-O0 OPT_GLOBAL=-O0"
+    faster = "MAKEFLAGS=OPT_FAST=-O0 OPT_GLOBAL=-O0 VM_PARALLEL_BUILDS=0"
     return run(
         folder, "env", "-u", "VERILATOR_ROOT", path, faster, "sh", "-ec", "\n".join(commands)
     )

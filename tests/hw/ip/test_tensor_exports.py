@@ -1,5 +1,6 @@
 """The exports of the tensor engine and of its blocks work in other people's tools."""
 
+import dataclasses
 import re
 import shutil
 from pathlib import Path
@@ -15,6 +16,7 @@ from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.tensor.commands import Pass
 from tmesh_hw.export import Packets
 from tmesh_hw.ip.design import FILES, Design
+from tmesh_hw.ip.instructions import summarise_engine
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_sim.exports import findings
@@ -121,6 +123,16 @@ def test_the_header_packs_like_the_host_and_the_sheet_has_each_command(name, tmp
     words = build_packet(CONFIGS[name], Command.STEP, record, 1, 200)
     words[0, 0] |= 0x1234 << 16
     assert run(tmp_path, "./a.out") == words.tobytes().hex()
+
+
+def test_an_engines_summary_has_only_the_sizes_of_its_own_units():
+    sizes = {"tensor_states": 16, "tensor_operators": 4}
+    words = summarise_engine(dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], **sizes)).split(", ")
+    assert {"tensor_states=16", "tensor_operators=4"} < set(words)
+    assert not [
+        word for word in words if word.startswith(("agents", "operators", "links", "relax"))
+    ]
+    assert "agents=1024" in summarise_engine(CONFIGS["ecpix5-map"])
 
 
 def test_the_header_writes_a_threshold_and_reads_a_residual(tmp_path):

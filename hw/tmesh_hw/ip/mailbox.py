@@ -1,0 +1,112 @@
+"""Registers through which a processor sends packets to an engine, and receives the replies."""
+
+from typing import Any
+
+from amaranth import Cat, Module, Mux, Signal
+from amaranth.lib import stream, wiring
+from amaranth.lib.fifo import SyncFIFOBuffered
+from amaranth.lib.wiring import In, Out
+
+from tmesh_hw.ip.registers import REGISTERS, Register
+from tmesh_hw.layouts import struct, word_layout
+
+#: The words of 32 bits that each of the two queues holds.
+DEPTH = 64
+
+#: The fields of the register `queues`.
+STATUS = struct(room=8, waiting=8, ends=1)
+
+#: All registers of an engine with a mailbox.
+MAILBOX_REGISTERS = (
+    *REGISTERS,
+    Register(0x40, "send", "a word of a packet", writable=True, is_queue=True),
+    Register(0x44, "send_last", "the last word of a packet", writable=True, is_queue=True),
+    Register(0x48, "receive", "the next word of a reply; a read removes it", is_queue=True),
+    Register(
+        0x4C,
+        "queues",
+        "byte 0: room for words to send; byte 1: words to receive; bit 16: those end their reply",
+    ),
+    Register(0x50, "interrupt", "bit 0: enable `irq`", writable=True),
+)
+
+_WORD = word_layout(32)
+
+
+class Mailbox(wiring.Component):
+    """Queues the 32-bit words between a processor and an engine whose words have `link` bits.
+
+    The receive queue holds words of only one reply at a time. One read of `status` thus tells the
+    processor how many words to fetch, and whether those complete the reply.
+
+    Members
+    -------
+    send, send_last: streams of a packet's words, of which only one may be valid. Zeros fill the
+       engine's word behind a packet's last one.
+    receive: stream of a reply's words
+    status: a `STATUS`. `room` counts the free entries of the send queue, and `waiting` the words of
+       the receive queue. With `ends`, the last of those ends its reply.
+    needs_reading: high while a reply is complete, or fills the receive queue
+    o, i: streams of ``{data: link, last: 1}``, to the engine and from it
+    """
+
+    def __init__(self, *, link: int) -> None:
+        self._parts = link // 32
+        words, wide = stream.Signature(32), stream.Signature(word_layout(link))
+        super().__init__(
+            {
+                "send": In(words),
+                "send_last": In(words),
+                "receive": Out(words),
+                "status": Out(STATUS),
+                "needs_reading": Out(1),
+                "o": Out(wide),
+                "i": In(wide),
+            }
+        )
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        self._gather_packets(m)
+        self._split_replies(m)
+        return m
+
+    def _gather_packets(self, m: Module) -> None:
+        m.submodules.packets = queue = SyncFIFOBuffered(width=_WORD.size, depth=DEPTH)
+        send, last, o = self.send, self.send_last, self.o
+        head, part = _WORD(queue.r_data), Signal(range(self._parts))
+        m.d.comb += [
+            queue.w_data.eq(Cat(Mux(last.valid, last.payload, send.payload), last.valid)),
+            queue.w_en.eq(send.valid | last.valid),
+            send.ready.eq(queue.w_rdy),
+            last.ready.eq(queue.w_rdy),
+            self.status.room.eq(DEPTH - queue.level),
+            queue.r_en.eq(~o.valid),
+        ]
+        with m.If(o.valid & o.ready):
+            m.d.sync += [o.valid.eq(0), o.payload.eq(0), part.eq(0)]
+        with m.If(queue.r_rdy & queue.r_en):
+            m.d.sync += [
+                o.payload.data.word_select(part, 32).eq(head.data),
+                o.payload.last.eq(head.last),
+                o.valid.eq(head.last | (part == self._parts - 1)),
+                part.eq(part + 1),
+            ]
+
+    def _split_replies(self, m: Module) -> None:
+        m.submodules.replies = queue = SyncFIFOBuffered(width=32, depth=DEPTH)
+        i, part, has_ended = self.i, Signal(range(self._parts)), Signal()
+        is_open, is_last_part = queue.w_rdy & ~has_ended, part == self._parts - 1
+        m.d.comb += [
+            queue.w_data.eq(i.payload.data.word_select(part, 32)),
+            queue.w_en.eq(i.valid & is_open),
+            i.ready.eq(is_open & is_last_part),
+            self.status.waiting.eq(queue.level),
+            self.status.ends.eq(has_ended),
+            self.needs_reading.eq(~is_open),
+        ]
+        wiring.connect(m, queue.r_stream, wiring.flipped(self.receive))
+        with m.If(queue.w_en):
+            m.d.sync += [part.eq(part + 1), has_ended.eq(i.payload.last & is_last_part)]
+        with m.Elif(queue.r_rdy & queue.r_en & (queue.level == 1)):
+            m.d.sync += has_ended.eq(0)
