@@ -43,17 +43,18 @@ class StatusLights(wiring.Component):
 def add_leds(m: Module, platform: Any, lights: StatusLights, linked: Signal) -> None:
     """Show clock, link and traffic on the platform's first three LEDs, in this order.
 
-    RGB LEDs show them in red, green and blue.
+    RGB LEDs show them in red, green and blue. A single one shows all three.
     """
     shown: list[Value | int] = [lights.heartbeat, linked, lights.traffic]
     leds = [platform.request(*key, dir="-") for key in platform.resources if key[0] == "led"]
     driven = list(zip(leds, shown, strict=False))
-    for name, number in platform.resources:
-        if name == "rgb_led":
+    rgb_numbers = [number for name, number in platform.resources if name == "rgb_led"]
+    for number in rgb_numbers:
+        led = platform.request("rgb_led", number, dir="-")
+        for colour, pin in enumerate((led.r, led.g, led.b)):
+            is_used = colour == number or len(rgb_numbers) == 1
             # The FPGA's pull-down would make an undriven colour glow.
-            led = platform.request(name, number, dir="-")
-            for colour, pin in enumerate((led.r, led.g, led.b)):
-                driven.append((pin, shown[colour] if colour == number else 0))
+            driven.append((pin, shown[colour] if is_used else 0))
     for number, (pin, level) in enumerate(driven):
         m.submodules[f"led{number}"] = buffer = io.Buffer("o", pin)
         m.d.comb += buffer.o.eq(level)

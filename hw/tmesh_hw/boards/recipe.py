@@ -1,0 +1,109 @@
+"""`build_engine`, the recipe that puts the small tensor engine on a user's own board."""
+
+import copy
+import dataclasses
+import os
+from pathlib import Path
+
+from amaranth.build import Platform
+
+from tmesh.core.config import CONFIGS, DEFAULT_ENGINE
+from tmesh.core.isa import frames
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+from tmesh_hw.boards import build
+from tmesh_hw.boards.board import BOARDS, Board
+
+#: The largest relative error of the baud rate. The host's bridge may err as much again.
+MAX_BAUD_ERROR = 0.02
+
+#: The least clock cycles in a bit, so that the receiver samples near its middle.
+MIN_DIVISOR = 8
+
+
+@dataclasses.dataclass(frozen=True)
+class Sources:
+    """A `folder` with the sources, constraints and scripts for a vendor's tools.
+
+    `digest` is a 128-bit hash that identifies the build. The board reports it to the host.
+    """
+
+    folder: Path
+    digest: int
+
+    def __str__(self) -> str:
+        return (
+            f"sources and constraints: {self.folder}\n"
+            f"  digest  {self.digest:032x}\n"
+            f"  build   sh build_top.sh, in that folder and with the vendor's tools on PATH"
+        )
+
+
+def build_engine(
+    platform: Platform,
+    *,
+    clock_hz: float,
+    uart: int = 0,
+    baud: int = frames.BAUD,
+    leds: bool = False,
+    seed: int = 1,
+    folder: str | os.PathLike[str] = "build/boards",
+    sources_only: bool = False,
+) -> build.Bitstream | Sources:
+    """Build the small tensor engine for an Amaranth `platform`, behind a serial line.
+
+    An ECP5 with the open tools gets a bitstream, which takes up to half an hour. Any other platform
+    gets the sources and constraints for its own tools. Print the result to see its files.
+
+    Parameters
+    ----------
+    clock_hz: the engine's clock. An ECP5 makes it by a PLL; any other FPGA needs its oscillator's.
+    uart: the number of the platform's resource ``uart``, whose pins `rx` and `tx` lead to the host.
+    baud: the rate of that line. `clock_hz` must be within 2 % of a multiple of it.
+    leds: whether the platform's LEDs show clock, link and traffic.
+    seed: the seed of the placement.
+    folder: the folder below which the files are written.
+    sources_only: whether to write only the sources for an ECP5, too. They lack the floorplan.
+
+    Raises `InvalidInput` for a clock or a line that cannot work, and `ToolError` for missed timing.
+    """
+    board = _describe_board(platform, clock_hz, uart, baud)
+    board = dataclasses.replace(
+        board, has_leds=checks.flag("leds", leds), seed=checks.integer("seed", seed, least=1)
+    )
+    if build.has_tools(platform) and not checks.flag("sources_only", sources_only):
+        return build.build(board, Path(folder))
+    plan, digest = build.plan(board)
+    return Sources(Path(plan.extract(Path(folder) / board.name / "sources")), digest)
+
+
+def _describe_board(platform: Platform, clock_hz: float, uart: int, baud: int) -> Board:
+    """Return the `Board` for `platform`. Any 25F gets the floorplan and options of the ULX3S."""
+    if not isinstance(platform, Platform):
+        raise InvalidInput(f"platform must be an instance of Amaranth's Platform, not {platform!r}")
+    name = type(platform).__name__.removesuffix("Platform")
+    if (platform.default_clk, 0) not in platform.resources:
+        raise InvalidInput(f"platform: {name} needs an oscillator on a pin as its default_clk")
+    if ("uart", uart) not in platform.resources:
+        raise InvalidInput(f"platform: {name} has no uart {uart!r}; add a UARTResource of two pins")
+    device = str(getattr(platform, "device", ""))
+    board = Board(
+        name=name,
+        title=name,
+        device=device,
+        platform=lambda: copy.deepcopy(platform),  # Amaranth builds only once with a platform
+        baud=checks.integer("baud", baud, least=1),
+        wide_luts=False,
+        own_config=dataclasses.replace(CONFIGS[DEFAULT_ENGINE], clock_hz=clock_hz),
+        uart=uart,
+    )
+    cycles = board.config.clock_hz / board.baud
+    if board.divisor < MIN_DIVISOR or abs(cycles / board.divisor - 1) > MAX_BAUD_ERROR:
+        raise InvalidInput(
+            f"clock_hz / baud must be within {MAX_BAUD_ERROR:.0%} of an integer of at least "
+            f"{MIN_DIVISOR}, not {cycles:.2f}"
+        )
+    if not device.endswith("-25F"):
+        return board
+    ulx3s = BOARDS[DEFAULT_ENGINE]
+    return dataclasses.replace(board, min_reset_use=ulx3s.min_reset_use, strips=ulx3s.strips)
