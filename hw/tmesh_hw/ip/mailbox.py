@@ -33,7 +33,7 @@ MAILBOX_REGISTERS = (
 _WORD = word_layout(32)
 
 
-class Mailbox(wiring.Component):
+class ProcessorMailbox(wiring.Component):
     """Queues the 32-bit words between a processor and an engine whose words have `link` bits.
 
     The receive queue holds words of only one reply at a time. One read of `status` thus tells the
