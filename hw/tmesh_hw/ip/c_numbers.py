@@ -31,13 +31,14 @@ def list_formats(block: Any) -> dict[str, int | str]:
     """
     match type(block).__name__:
         case "TensorStepBlock":
-            return {"*": FRACTION}
+            return {"*": block.format.f}
         case "TensorKroneckerBlock":
-            return {"*": FRACTION, "k": FRACTION + 1}
+            return {"*": block.format.f, "k": block.format.f + 1}
         case "TensorMacBlock":
-            return {"u": FRACTION, "x": _ANY_FORMAT, "y": f"{FRACTION} fraction bits more than x"}
+            f = block.format.f
+            return {"u": f, "x": _ANY_FORMAT, "y": f"{f} fraction bits more than x"}
         case "TensorPartialTraceBlock":
-            chained = f"{2 * FRACTION + 1} behind tensor-kronecker and tensor-mac"
+            chained = f"{2 * block.format.f + 1} behind tensor-kronecker and tensor-mac"
             return {"y": f"{_ANY_FORMAT}: {chained}", "*": _LIKE_OPERAND}
         case "TensorJacobiBlock":
             return {"x": FRACTION, "*": FRACTION + EXTRA_BITS}

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.tensor.commands import FRACTION
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named, write_text
 from tmesh_hw.export import Packets
@@ -280,13 +279,13 @@ def _c_header(design: Design) -> str:
             lines += _declare_members(design.packets, side)
             lines += [f"}} {design.name}_{what};", ""]
         if design.packets.operator_reader:
-            lines += _declare_operator(design.name)
+            lines += _declare_operator(design.name, design.packets.operator_reader.format.f)
     return "\n".join([*lines, "#endif", ""])
 
 
-def _declare_operator(name: str) -> Iterator[str]:
+def _declare_operator(name: str, f: int) -> Iterator[str]:
     yield "/* The number 1. A qubit is rho00, rho11, Re rho01 and Im rho01. */"
-    yield f"#define {name.upper()}_ONE {1 << FRACTION}"
+    yield f"#define {name.upper()}_ONE {1 << f}"
     yield "/* The packet for s_axis_u: U by row and column, with the real part first. */"
     yield f"typedef struct {{\n  int32_t u[4][4][2];\n}} {name}_operator;\n"
 

@@ -11,7 +11,7 @@ from tmesh_hw.blocks.register_queue import make_queue
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor import TensorJacobi
-from tmesh_hw.tensor.formats import QUAD
+from tmesh_hw.tensor.formats import QUAD, Format
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.microcode import TASK
 from tmesh_hw.vendor import vendor_of
@@ -42,6 +42,11 @@ class PatientBlock(wiring.Component):
         i = stream.Signature(operand or block.i.payload.shape())
         o = stream.Signature(result or block.o.payload.shape())
         super().__init__({"i": In(i), "o": Out(o), **ports})
+
+    @property
+    def format(self) -> Format:
+        """The format of the block's numbers, if it takes the parameter `f`."""
+        return self.block.format
 
     def count_latency(self, platform: Any) -> int:
         """Return the latency with the arithmetic of the vendor of `platform`."""

@@ -8,6 +8,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+from tmesh.core.tensor.commands import FRACTION
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock, TensorStepBlock
@@ -61,12 +62,17 @@ def read_routed(vendor: str = "portable") -> dict[str, dict[str, Any]]:
     return {row["block"]: row for row in json.loads(text) if row["vendor"] == vendor}
 
 
-def _name_form(block: Any) -> list[str]:
-    """Return the name of a tensor block's family, and then its parameters that are not defaults."""
+def name_form(block: Any) -> list[str]:
+    """Return a tensor block's family and format, and then its further parameters but defaults.
+
+    Forms with an equal first text are related, and a sheet may quote the figures of such a one.
+    """
+
+    def add_format(family: str, f: int) -> str:
+        return family if f == FRACTION else f"{family} f={f}"
+
     if isinstance(block, WordSolver):
-        words = [f"{block.family} n={block.form.n}"]
-        if block.form.f != 16:
-            words.append(f"f={block.form.f}")
+        words = [add_format(f"{block.family} n={block.form.n}", block.form.f)]
         if not block.form.vectors:
             words.append("vectors=false")
         if block.lanes != 1:
@@ -76,8 +82,10 @@ def _name_form(block: Any) -> list[str]:
     if isinstance(block, TensorJacobiBlock):
         if block.block.lanes != 4:
             words.append(f"lanes={block.block.lanes}")
-    elif words and block.interval > 2:
-        words.append(f"interval={block.interval}")
+    elif words:
+        words = [add_format(words[0], block.format.f)]
+        if block.interval > 2:
+            words.append(f"interval={block.interval}")
     if isinstance(block, TensorStepBlock) and block.lanes > 1:
         words.append(f"lanes={block.lanes}")
     return words
@@ -87,7 +95,7 @@ def describe_routing(packets: Packets, vendor: str) -> str:
     """Return a sheet's section with the figures of this very form, or else of a related one."""
     if vendor == StandardCells.name:
         return f"\n## Cells and clock\n\n{_FOR_CELLS}"
-    words, paragraphs = _name_form(packets.component), []
+    words, paragraphs = name_form(packets.component), []
     own = " ".join(words), vendor
     related = itertools.product([own[0], *words[:1]], [vendor, "portable", "ecp5"])
     routed = [(text, kind) for text, kind in related if text in read_routed(kind)]

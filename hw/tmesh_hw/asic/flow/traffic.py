@@ -6,7 +6,6 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.commands import FRACTION
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.asic.operands import draw_states, draw_unitaries, workload
 from tmesh_hw.blocks import ComplexMultiply
@@ -59,9 +58,9 @@ def draw_traffic(packets: Packets) -> Traffic:
     lanes = 1
     if isinstance(block, TensorStepBlock):
         assert packets.operator_reader is not None
-        lanes = block.lanes
-        typical = pack_hermitian(draw_states(rng, 2 * lanes * count, FRACTION)).reshape(count, -1)
-        operators = draw_unitaries(rng, 1, FRACTION)[0], rng.integers(-(2**16), 2**16, (4, 4, 2))
+        lanes, f = block.lanes, block.format.f
+        typical = pack_hermitian(draw_states(rng, 2 * lanes * count, f)).reshape(count, -1)
+        operators = draw_unitaries(rng, 1, f)[0], rng.integers(-(2**f), 2**f, (4, 4, 2))
         for u, operands in zip(operators, (typical, extreme), strict=True):
             sent += [("s_axis_u", beat) for beat in packets.operator_reader.encode_packet(u)]
             sent += [("s_axis", beat) for beat in packets.encode_packet("i", operands)]
