@@ -1,5 +1,6 @@
 """The engine for other people's systems: a vendor-neutral Verilog top with AXI ports."""
 
+from .bare import bare_design
 from .block import block_design
 from .design import Design, Port, write
 from .registers import REGISTERS, AxiLiteRegisters
@@ -11,6 +12,7 @@ __all__ = [
     "Design",
     "IpTop",
     "Port",
+    "bare_design",
     "block_design",
     "ports",
     "write",

@@ -14,7 +14,7 @@ from tmesh_hw.ip.design import Design, Port
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.ip.testbench import write_testbench
 from tmesh_hw.ip.word_solver import WordSolver
-from tmesh_hw.vendor import Portable, StandardCells
+from tmesh_hw.vendor import Portable, StandardCells, Vendor
 from tmesh_hw.vendor.ecp5.export import Ecp5Export
 
 #: The choices of ``tmesh verilog --vendor``.
@@ -67,15 +67,12 @@ def block_design(
     vendor: "portable" for any chip, "ecp5" for that family's multipliers and memories, or "cells"
        for the arithmetic of an ASIC.
     """
-    platform = EXPORT_VENDORS[checks.choice("vendor", vendor, list(EXPORT_VENDORS))]
+    platform = find_vendor(vendor)
     packets = wrap_in_packets(component, beat, flag_word)
     text = verilog(packets, name or None, None if vendor == "portable" else platform)
     name = re.findall(r"^module (\w+)", text, re.MULTILINE)[-1]
     has_bench = type(component) in TENSOR_BLOCKS.values() or isinstance(component, WordSolver)
-    cells = ""
-    if _MACRO.search(text):
-        text = add_waivers(text, _WAIVED_AT_CELLS)
-        cells = add_waivers(platform.cell_models(), _WAIVED_IN_MODELS)
+    text, cells = add_cell_models(text, platform)
     return Design(
         name,
         made_of,
@@ -87,6 +84,18 @@ def block_design(
         vendor=vendor,
         cells=cells,
     )
+
+
+def find_vendor(name: str) -> Vendor:
+    """Return the vendor that ``--vendor`` names. Raises `InvalidInput` for an unknown one."""
+    return EXPORT_VENDORS[checks.choice("vendor", name, list(EXPORT_VENDORS))]
+
+
+def add_cell_models(text: str, vendor: Vendor) -> tuple[str, str]:
+    """Return a module's `text` with the waivers for its cells, and their models or else ""."""
+    if not _MACRO.search(text):
+        return text, ""
+    return add_waivers(text, _WAIVED_AT_CELLS), add_waivers(vendor.cell_models(), _WAIVED_IN_MODELS)
 
 
 def wrap_in_packets(component: wiring.Component, beat: int = 0, flag_word: bool = False) -> Packets:

@@ -21,6 +21,10 @@ from tmesh_hw.vendor.ecp5.export import Ecp5Export
 #: The port of the second clock, which an engine for a SoC has.
 RELAX_CLOCK = "relax_clk"
 
+_AXI_RULES = """\
+`aresetn` may fall at any time, and rises with the clock. No VALID is high until then.
+An offered beat stays until it is taken. No output depends on an input of the same clock."""
+
 _DMA_FRAMING = """\
 One transfer of the DMA carries many packets. Put a length word before each packet: a whole word
 of TDATA, with the number of that packet's words. The C header adds no such word. TLAST marks only
@@ -55,14 +59,15 @@ class Port:
 
 @dataclasses.dataclass(frozen=True)
 class Design:
-    """An exported Verilog module with AXI ports, and the facts needed to document and integrate it.
+    """An exported Verilog module, and the facts needed to document and integrate it.
 
     `made_of` names the block or engine configuration in the module. `hertz` is the clock rate for
     its timing constraints. `packets` describes the packet format of a single block, and is None for
     an engine. `caveat` is a warning about the constraints, for their file and for the data sheet.
     An engine for a SoC also has the rate of its second clock, and a script for Vivado. `bench` is a
     Verilog testbench, and `config` the configuration of an engine. `cells` has simulation models of
-    the `vendor`'s cells, if the module instantiates any.
+    the `vendor`'s cells, if the module instantiates any. A block without AXI ports has a
+    `bare_sheet`, which follows the ports in its data sheet.
     """
 
     name: str
@@ -79,6 +84,7 @@ class Design:
     config: CoreConfig | None = None
     vendor: str = "portable"
     cells: str = ""
+    bare_sheet: str = ""
 
     @property
     def has_mailbox(self) -> bool:
@@ -173,15 +179,18 @@ targets:
 
 def _constraints(design: Design) -> str:
     caveat = f"# {design.caveat}\n" if design.caveat else ""
+    clock = "clk" if design.bare_sheet else "aclk"
     clocks = "".join(
         f"create_clock -name {port} -period {1e9 / hertz:.3f} [get_ports {port}]\n"
-        for port, hertz in (("aclk", design.hertz), (RELAX_CLOCK, design.relax_hertz))
+        for port, hertz in ((clock, design.hertz), (RELAX_CLOCK, design.relax_hertz))
         if hertz
     )
-    return f"""# {design.name}. Vivado reads this file as XDC.
-{caveat}{clocks}# Its fall is taken at once, its rise by the clock.
+    reset = """\
+# Its fall is taken at once, its rise by the clock.
 set_false_path -fall_from [get_ports aresetn]
 """
+    head = f"# {design.name}. Vivado reads this file as XDC.\n"
+    return head + caveat + clocks + ("" if design.bare_sheet else reset)
 
 
 def _vhdl(design: Design) -> str:
@@ -206,6 +215,8 @@ end package;
 
 
 def _litex(design: Design) -> str:
+    if design.bare_sheet:
+        return ""
     lines = [f"class {name_python_class(design.name)}(Module):"]
     summary = "sink, source: packets; bus: registers, if any"
     if design.has_mailbox:
@@ -259,6 +270,8 @@ def _litex(design: Design) -> str:
 
 
 def _c_header(design: Design) -> str:
+    if design.bare_sheet:
+        return ""
     name = design.name.upper()
     lines = [f"/* {design.name}: {design.made_of} */", f"#ifndef {name}_H", f"#define {name}_H"]
     lines += ["#include <stdint.h>", "", f"/* {design.name}.md has the formats and the timing. */"]
@@ -350,17 +363,13 @@ def tabulate_registers(registers: Sequence[Register]) -> Iterator[str]:
 def _page(design: Design) -> str:
     """Return the Markdown data sheet of a design: ports, packet words and timing."""
     clocks = "two clocks" if design.relax_hertz else "one clock"
-    bus = "AXI4-Lite" if design.has_mailbox else "AXI4-Stream"
+    bus = "Plain" if design.bare_sheet else "AXI4-Lite" if design.has_mailbox else "AXI4-Stream"
     lines = [f"# {design.name}", "", f"{design.made_of}. {bus} ports, {clocks}.", ""]
     lines += ["| port | bits | direction | meaning |", "|---|--:|---|---|"]
     for port in design.ports:
         way = "out" if port.output else "in"
         lines.append(f"| `{port.name}` | {port.width} | {way} | {port.meaning} |")
-    lines += [
-        "",
-        "`aresetn` may fall at any time, and rises with the clock. No VALID is high until then.",
-        "An offered beat stays until it is taken. No output depends on an input of the same clock.",
-    ]
+    lines += ["", design.bare_sheet or _AXI_RULES]
     if design.caveat:
         lines += ["", design.caveat]
     if design.registers:

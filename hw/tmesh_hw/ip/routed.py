@@ -15,7 +15,7 @@ from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock, TensorStepBlock
 from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.vendor import StandardCells
 
-_UNROUTED = (
+UNROUTED = (
     "**This form has not been routed, so no clock is known for it.** The period in the `.sdc` file "
     "is only a start."
 )
@@ -104,7 +104,7 @@ def describe_routing(packets: Packets, vendor: str) -> str:
     else:
         has_default_beats = packets.beats == {"i": 1, "o": 1} and not packets.flag_word
     if own not in routed or not has_default_beats:
-        paragraphs.append(_UNROUTED)
+        paragraphs.append(UNROUTED)
     for text, kind in routed[:1]:
         option = "" if kind == "portable" else f" --vendor {kind}"
         paragraphs.append(_ROUTED.format(**read_routed(kind)[text], option=option))

@@ -76,7 +76,8 @@ def test_the_header_of_a_step_with_lanes_has_each_pair_and_each_flag(tmp_path):
 def test_a_testbench_follows_the_framing_and_finds_a_fault(options, tmp_path):
     main(["verilog", "tensor-partial-trace", "--name=mine", f"--folder={tmp_path}", *options])
     command = re.search("iverilog .*", (tmp_path / "mine.tb.v").read_text("utf-8"))[0]
-    assert "PASS" in run(tmp_path, "sh", "-c", command)
+    assert "PASS" in run(tmp_path, "sh", "-c", f"{command} +vcd")
+    assert " m_valid $end" in (tmp_path / "mine.vcd").read_text("utf-8")
     source = tmp_path / "mine.v"
     source.write_text(source.read_text("utf-8").replace(") + $signed(", ") - $signed(", 1), "utf-8")
     with pytest.raises(AssertionError, match=r"FAIL: result 0, word \d+ \(\w+\[.*\) is \S+, not"):
