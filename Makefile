@@ -40,7 +40,7 @@ mission: $(VENV)/.run ## the application: eight drones keep track, and two of th
 test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (5 min)
 	$(PYTEST) -m commission
 
-sim: setup ## the cocotb benches of the core (5 min); ALL=1 adds further sizes and the robots' units (25 min), ONLY=relax for those with that word
+sim: setup ## the cocotb benches of the core (5 min); ALL=1 adds further sizes and the robots' units (25 min), ONLY=tensor-mac picks a block, WAVES=1 writes waveforms
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--core)) $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.

@@ -15,7 +15,7 @@ from tmesh.core.tensor.golden import fixed, weigh
 from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.patient import PatientBlock
-from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH
+from tmesh_hw.tensor.formats import TRACE_WIDTH
 from tmesh_sim import operands
 from tmesh_sim.payload_rows import rows
 
@@ -29,44 +29,48 @@ def _choose_rows(rng: np.random.Generator, *choices: IntArray | FloatArray) -> A
     ]
 
 
-def draw_factors(rng: np.random.Generator, general: BoolArray) -> tuple[IntArray, IntArray]:
+def draw_factors(
+    rng: np.random.Generator, general: BoolArray, f: int = FRACTION
+) -> tuple[IntArray, IntArray]:
     """Draw two packed factors (n, 4) for each Kronecker product, which may be `general`."""
     n = len(general)
-    same, partners = operands.near_ties(rng, n, 2, FRACTION - 1 + general)
-    limits = np.stack(operands.at_limits(rng, n, 4, FRACTION), axis=1)
+    same, partners = operands.near_ties(rng, n, 2, f - 1 + general)
+    limits = np.stack(operands.at_limits(rng, n, 4, f), axis=1)
     limits[:, 0] >>= 1 - general[:, None]
     a, b = _choose_rows(
         rng,
-        pack_hermitian(operands.states(rng, 2 * n, FRACTION)).reshape(n, 2, 4),
-        operands.integers(rng, (n, 2, 4), WIDTH),
+        pack_hermitian(operands.states(rng, 2 * n, f)).reshape(n, 2, 4),
+        operands.integers(rng, (n, 2, 4), f + 2),
         np.stack([np.tile(same, 2), partners.reshape(n, 4)], axis=1),
         limits,
         limits << 1 - general[:, None, None],
     ).swapaxes(0, 1)
-    return a, np.clip(b, -2 << FRACTION, (2 << FRACTION) - 1)
+    return a, np.clip(b, -2 << f, (2 << f) - 1)
 
 
 def draw_kronecker(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw pairs of factors for both kinds of product."""
     general = rng.random(n) < 0.5
-    sent = rows(*draw_factors(rng, general), general)
+    sent = rows(*draw_factors(rng, general, dut.block.format.f), general)
     return sent, dut.model(sent)
 
 
-def draw_conjugations(rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
+def draw_conjugations(
+    rng: np.random.Generator, n: int, f: int = FRACTION
+) -> tuple[IntArray, IntArray]:
     """Draw operators and the joint states that they conjugate."""
-    a, b = (operands.states(rng, n, FRACTION) for _ in range(2))
-    physical = operands.operators(rng, n, FRACTION), fixed.kron(a, b, FRACTION, fine=True)[0]
+    a, b = (operands.states(rng, n, f) for _ in range(2))
+    physical = operands.operators(rng, n, f), fixed.kron(a, b, f, fine=True)[0]
     # One entry of T is at the edge of its format, or of the slack beyond it.
-    factors = operands.at_limits(rng, n, 2, FRACTION)
+    factors = operands.at_limits(rng, n, 2, f)
     sparse, (i, k, j) = np.zeros((2, n, 4, 4, 2), dtype=np.int64), rng.integers(0, 4, (3, n))
     sparse[0, range(n), i, k], sparse[1, range(n), k, j] = factors[1], factors[0]
-    wild = operands.integers(rng, (n, 2, 4, 4, 2), WIDTH)
+    wild = operands.integers(rng, (n, 2, 4, 4, 2), f + 2)
     # Row k of X brings one part of each entry in row i of T close to a tie.
-    close, row = rng.integers(-1 << 15, 1 << 15, (2, n, 4, 4, 2)), (np.arange(n), i)
+    close, row = rng.integers(-1 << f - 1, 1 << f - 1, (2, n, 4, 4, 2)), (np.arange(n), i)
     close[0] |= 1
     close[1, range(n), k] = close[1, :, range(4), range(4), 1] = 0
-    part, shift = rng.integers(0, 2, n), np.array(FRACTION)
+    part, shift = rng.integers(0, 2, n), np.array(f)
     rest, odd = fixed.matmul(*close)[*row, :, part], close[0, *row, k, part, None]
     close[1, range(n), k, :, 0] = operands.near_tie(rng, odd, rest, shift)
     choices = np.stack(physical, axis=1), wild, wild >> 2, *np.swapaxes([sparse, close], 1, 2)
@@ -76,14 +80,16 @@ def draw_conjugations(rng: np.random.Generator, n: int) -> tuple[IntArray, IntAr
 
 def draw_mac(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw conjugations, of which some have saturated before."""
-    u, x = draw_conjugations(rng, n)
+    u, x = draw_conjugations(rng, n, dut.block.format.f)
     sent = rows(x, rng.random(n) < 0.1, u)
     return sent, dut.model(sent)
 
 
 def draw_partial_trace(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw joint states of all sizes."""
-    sent = rows(operands.integers(rng, (n, 12), JOINT_WIDTH), rng.integers(0, 2, n))
+    sent = rows(
+        operands.integers(rng, (n, 12), dut.block.format.joint_width), rng.integers(0, 2, n)
+    )
     return sent, dut.model(sent)
 
 
@@ -103,8 +109,9 @@ def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vecto
 
 def draw_step(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw pairs, over half of them density matrices, with their results under the identity."""
-    physical = pack_hermitian(operands.states(rng, 2 * n, FRACTION)).reshape(n, 8)
-    sent = _choose_rows(rng, physical, rows(*draw_factors(rng, np.zeros(n, np.bool_))))
+    f = dut.block.format.f
+    physical = pack_hermitian(operands.states(rng, 2 * n, f)).reshape(n, 8)
+    sent = _choose_rows(rng, physical, rows(*draw_factors(rng, np.zeros(n, np.bool_), f)))
     return sent, dut.model(sent)
 
 

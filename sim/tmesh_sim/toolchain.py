@@ -212,9 +212,10 @@ def runtime(*, vpi: bool = False) -> Path:
     """Return the path of Verilator's run-time library, and build it if the cache lacks it.
 
     By default, Verilator compiles this library again for every design. To reuse it instead, pass
-    the path to the function `runtime_variables`. `vpi` adds cocotb's interface, and coverage.
+    the path to the function `runtime_variables`. `vpi` adds cocotb's interface, with its
+    coverage and waveforms.
     """
-    parts = ["--vpi", "--coverage-line"] if vpi else []
+    parts = ["--vpi", "--coverage-line", "--trace"] if vpi else []
     key = hashlib.sha256(
         f"{tool_versions()} {RUNTIME_FLAGS} {_ARCHIVE} {parts}".encode()
     ).hexdigest()[:24]

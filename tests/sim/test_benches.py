@@ -3,6 +3,7 @@
 import os
 import re
 import subprocess
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -10,7 +11,7 @@ import numpy as np
 import pytest
 
 from tmesh_hw.export import TOP, simulation_verilog, verilog
-from tmesh_sim.benches import runner
+from tmesh_sim.benches import report, runner, scores
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.vectors import cases
 
@@ -68,35 +69,106 @@ def test_a_form_for_standard_cells_or_with_lanes_passes_its_bench(bench, tmp_pat
     run(*bench, tmp_path, transactions=0, seed=sum(bench[1:]))
 
 
+@pytest.mark.slow
+@pytest.mark.long_cases(f=[10, 14, 17, 20])
+@pytest.mark.parametrize("f", [10, 12, 14, 17, 20, 24])
+@pytest.mark.parametrize("block", ["kronecker", "mac", "partial-trace", "step"])
+def test_a_block_in_another_format_passes_its_bench(block, f, tmp_path: Path) -> None:
+    (bench,) = report.select_benches(f"tensor-{block} f={f}")
+    summary = run(*bench, tmp_path, transactions=0, seed=f)
+    assert re.fullmatch(r"[1-9][\d,]+ vectors, largest error \S+ LSB \(bound \S+\)", summary)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("f", [11, 24])
+@pytest.mark.parametrize(("interval", "vendor"), [(2, "portable"), (4, "portable"), (16, "cells")])
+def test_each_form_of_the_step_takes_other_formats(interval, vendor, f, tmp_path, monkeypatch):
+    form = "step", f"tensor-step interval={interval} f={f}", vendor
+    monkeypatch.setitem(runner.FORMATS, ("tensor_step", f, 1), form)
+    run("tensor_step", f, 1, tmp_path, transactions=0, seed=f)
+
+
+@pytest.mark.long
+def test_the_waveform_of_a_step_shows_its_qubits_by_name(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("WAVES", "1")
+    monkeypatch.setenv("TMESH_BENCHES", str(tmp_path))
+    monkeypatch.setenv("COCOTB_TEST_FILTER", "a_faulty_u")
+    has_passed, text = report.check_bench(("tensor_step", 10, 1), seed=1)
+    assert has_passed, text
+    waveform = Path(text.rpartition("waveform: ")[2]).read_text(encoding="utf-8")
+    codes = {name: code for code, name in re.findall(r"\$var \w+ +\d+ (\S+) (\S+)", waveform)}
+    assert 15 <= len(codes) <= 25
+    assert {"clock", "in_b_01_im", "out_saturated"} <= codes.keys()
+    assert f"\nr1 {codes['out_a_00_re']}\n" in waveform  # that test steps |0⟩ under the identity
+
+
 def test_a_word_selects_benches() -> None:
-    assert {name for name, *_ in runner.select_benches("jacobi_")} == {"tensor_jacobi_cells"}
-    assert {name for name, *_ in runner.select_benches("kronecker")} == {
+    select = report.select_benches
+    assert {name for name, *_ in select("jacobi_")} == {"tensor_jacobi_cells"}
+    assert {name for name, *_ in select("kronecker")} == {
         "tensor_kronecker",
         "tensor_kronecker_cells",
     }
-    assert runner.select_benches("row_residual") == [("row_residual", 14, 1)]
-    assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
+    assert select("row_residual") == [("row_residual", 14, 1)]
+    assert select("") == [*BENCHES, runner.ETHERNET]
     assert BENCHES[0][0] == "tensor_engine"
 
 
+def test_the_name_of_an_export_selects_its_benches() -> None:
+    select = report.select_benches
+    traces = [("tensor_partial_trace", 16, 1), ("tensor_trace_cells", 16, 1)]
+    assert select("tensor-partial-trace") == traces
+    assert select("tensor-step f=13") == [("tensor_step", 13, 1)]
+    assert select("tensor-step lanes=8") == [("tensor_lanes", 16, 8)]
+    assert select("tensor-step interval=2") == [("tensor_step", 16, 8)]
+    with pytest.raises(ValueError, match="no bench's name contains 'tensor-step f=1'"):
+        select("tensor-step f=1")
+
+
 def test_the_benches_of_the_core_have_each_tensor_block_both_solvers_and_the_small_engine() -> None:
-    present = runner.select_benches("", present=True)
-    assert {*present} <= {*BENCHES}
+    core = report.select_benches("", core=True)
+    assert {*core} <= {*BENCHES}
     blocks = {name for name, *_ in cases() if name.startswith("tensor_")}
-    assert blocks <= {name for name, *_ in present}
-    solvers = {runner.SIZED[bench][0].split()[0] for bench in present if bench in runner.SIZED}
+    assert blocks <= {name for name, *_ in core}
+    solvers = {runner.SIZED[bench][0].split()[0] for bench in core if bench in runner.SIZED}
     assert solvers == {"tensor-jacobi", "parallel-jacobi"}
-    assert [bench for bench in present if bench[0] == "tensor_engine"] == [("tensor_engine", 16, 1)]
+    assert [bench for bench in core if bench[0] == "tensor_engine"] == [("tensor_engine", 16, 1)]
 
 
-def test_a_report_ends_with_a_summary_and_fails_with_any_bench(monkeypatch, capsys) -> None:
-    monkeypatch.setattr(runner, "ProcessPoolExecutor", ThreadPoolExecutor)
-    monkeypatch.setattr(runner, "outcome", lambda bench: (bench[2] != 4, f"lanes {bench[2]}"))
-    assert runner.report("tensor_engine") == 1
-    *lines, _, summary = capsys.readouterr().out.splitlines()
-    assert lines == ["lanes 1", "lanes 4", "lanes 8"]
-    assert summary.startswith("benches: 2 passed, 1 failed")
-    assert runner.report("tensor_engine", present=True) == 0
+def test_a_report_prints_each_result_as_it_ends_and_fails_with_any_bench(monkeypatch) -> None:
+    """Each bench ends only after the result of the next one was printed."""
+    lines, printed = [], {lanes: threading.Event() for lanes in (1, 4, 8)}
+
+    def note_line(text, **_):
+        lines.append(text.strip())
+        if text.startswith("lanes"):
+            printed[int(text[-1])].set()
+
+    def check_bench(bench, seed):
+        lanes = bench[2]
+        assert lanes == 8 or printed[{1: 4, 4: 8}[lanes]].wait(60)
+        return lanes != 4, f"lanes {lanes}"
+
+    monkeypatch.setattr(report, "ProcessPoolExecutor", lambda: ThreadPoolExecutor(3))
+    monkeypatch.setattr(report, "check_bench", check_bench)
+    monkeypatch.setattr(report, "print", note_line, raising=False)
+    assert report.report("tensor-normalise") == 1
+    assert lines[1:-1] == ["lanes 8", "lanes 4", "lanes 1"]
+    assert lines[-1].startswith("benches: 2 passed, 1 failed")
+    assert report.report("tensor-normalise", core=True) == 0
+
+
+def test_scores_sum_the_vectors_and_keep_the_largest_error(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    scores.record_vectors(900)
+    scores.record_vectors(300)
+    assert scores.describe_scores(tmp_path) == "1,200 vectors, no bit differs"
+    scores.check_errors([0.25, -1.5], bound=4)
+    scores.check_errors([0.5], bound=0.5)
+    assert scores.describe_scores(tmp_path) == "1,200 vectors, largest error 1.50 LSB (bound 4.00)"
+    for error in 4.01, np.nan:
+        with pytest.raises(AssertionError, match=r"exceeds the bound of 4\.00"):
+            scores.check_errors([0, error], bound=4)
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,10 @@ check.command()(board)
 @check.command()
 def sim(
     only: Annotated[
-        str, typer.Option(help="Run the benches whose name contains this, such as relax.")
+        str,
+        typer.Option(
+            help="Run the benches that this names, such as relax, tensor-mac or 'tensor-step f=12'."
+        ),
     ] = "",
     core: Annotated[
         bool,
@@ -23,10 +26,10 @@ def sim(
         ),
     ] = False,
 ) -> int:
-    """Run the cocotb bench of every block against the integer model."""
-    from tmesh_sim.benches.runner import report
+    """Run the cocotb bench of every block against the integer model. WAVES=1 writes waveforms."""
+    from tmesh_sim.benches.report import report
 
-    return report(only, present=core)
+    return report(only, core=core)
 
 
 @check.command()

@@ -7,6 +7,7 @@ import numpy as np
 
 from tmesh.core.tensor.golden import bounds
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
+from tmesh_sim.benches.scores import check_errors
 from tmesh_sim.benches.tensor.checks import BlockChecker, to_complex
 from tmesh_sim.operands import draw_solver_inputs
 from tmesh_sim.payload_rows import rows
@@ -27,7 +28,7 @@ async def the_spectra_are_those_of_eigh(dut: Any) -> None:
         parts = np.insert(results[k, 4:32].reshape(7, 4), 1, 0, axis=0) / 2**22
         v, exact = (parts[::2] + 1j * parts[1::2])[:n, :n], np.linalg.eigvalsh(x)
         if abs(exact).max() < 2 * 2**16:
-            assert abs(values - exact).max() <= bounds.INNER_EIGENVALUE[n]
+            check_errors(values - exact, bounds.INNER_EIGENVALUE[n])
             assert np.linalg.norm(x @ v - v * values, axis=0).max() <= bounds.RESIDUAL[n]
             gram = v.conj().T @ v - vectors[k] * np.eye(n)
             assert abs(gram).max() * 2**16 <= bounds.ORTHOGONALITY[n]

@@ -32,7 +32,6 @@ async def all_lanes_step_at_the_full_rate(dut: Any) -> None:
 @cocotb.test()
 async def all_lanes_share_each_new_u(dut: Any) -> None:
     checker = StepChecker(dut)
-    encode = checker.packets.encode_packet
     sheet = " ".join(describe_block(checker.packets, checker.vendor))
     operators, _ = draw_conjugations(checker.rng, 12)
     await checker.driver.reset()
@@ -41,5 +40,5 @@ async def all_lanes_share_each_new_u(dut: Any) -> None:
         np.testing.assert_array_equal(checker.block.model(operands, u), results, "the golden model")
         await checker.load(u[None])
         stalls = STALLS[number % len(STALLS)]
-        cycles = await checker.driver.exchange(encode("i", operands), encode("o", results), stalls)
+        cycles = await checker.exchange(operands, results, stalls)
         assert any(stalls) or f"after {cycles[0] - 1} clocks" in sheet

@@ -21,7 +21,9 @@ FLOORS = {"line": 97, "branch": 97, "toggle": 95, "functional": 100}
 #: that Yosys only numbers.
 FLAGS = "--assert", "--coverage-line", "--coverage-toggle"
 
-_TITLES = "| engine | lines, % | without waivers, % | branches, % | toggles, % | points hit |\n"
+#: The titles of the table of coverage, and the file in which a run leaves its row.
+TITLES = "| engine | lines, % | without waivers, % | branches, % | toggles, % | points hit |"
+COVERAGE_ROW = "coverage.md"
 
 
 def write_monitored_verilog(engine: Engine) -> tuple[str, list[str]]:
@@ -63,9 +65,10 @@ def _read_points(folder: Path, functional: Iterable[str]) -> Iterator[tuple[str,
 
 
 def check_coverage(folder: Path, functional: Iterable[str], label: str) -> str:
-    """Return the coverage of the run in `folder` as a table, and list its holes in holes.txt.
+    """Summarise the coverage of the run in `folder`, and list its holes in holes.txt.
 
-    Raises ``AssertionError`` below a floor.
+    The file `COVERAGE_ROW` gets the figures as a row of a table, under the name `label`. Raises
+    ``AssertionError`` below a floor.
     """
     points, path = list(_read_points(folder, functional)), folder / "holes.txt"
     path.write_text("".join(f"{kind} {name}\n" for kind, name, hit in points if not hit), "utf-8")
@@ -77,4 +80,6 @@ def check_coverage(folder: Path, functional: Iterable[str], label: str) -> str:
         assert shares[kind] >= floor, f"{kind} coverage is below {floor} %: {summary}; see {path}"
     unwaived = 100 * hits["line"] / (totals["line"] + totals["waived"])
     figures = (f"{x:.1f}" for x in (shares["line"], unwaived, shares["branch"], shares["toggle"]))
-    return f"{summary}\n{_TITLES}| {label} | {' | '.join(figures)} | {hits['functional']} |"
+    row = f"| {label} | {' | '.join(figures)} | {hits['functional']} |"
+    (folder / COVERAGE_ROW).write_text(row, "utf-8")
+    return summary

@@ -15,6 +15,7 @@ from tmesh_hw.export.word_packets import count_backlog
 from tmesh_hw.ip.block import wrap_in_packets
 from tmesh_hw.ip.sized_sheet import count_port_cycles
 from tmesh_sim.benches.driver import StreamDriver
+from tmesh_sim.benches.scores import check_errors, record_vectors
 from tmesh_sim.benches.tensor.checks import to_complex
 from tmesh_sim.operands import draw_solver_inputs, expand_bands
 from tmesh_sim.solver_batches import SLOW_BANDS, count_steps, pack_operands
@@ -38,11 +39,12 @@ class SolverChecker:
         results = self.solver.model(operands)
         is_inside = abs(exact).max(axis=1) < (2 << f) - self.solver.typical_errors[0]
         errors = abs(results[:, :n] / 2**EXTRA_BITS - exact)
-        assert (errors[is_inside] <= self.solver.typical_errors[0]).all()
+        check_errors(errors[is_inside], self.solver.typical_errors[0])
         return operands
 
     def encode_exchange(self, operands: IntArray) -> tuple[list[int], list[int]]:
         """Return the beats of a packet of `operands`, and those of the golden model's reply."""
+        record_vectors(len(operands))
         encode = self.packets.encode_packet
         return encode("i", operands), encode("o", self.solver.model(operands))
 
