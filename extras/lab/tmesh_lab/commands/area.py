@@ -27,6 +27,10 @@ def area(
             "--lanes", help="Count the cells of the step's lanes in an UltraScale+ instead."
         ),
     ] = False,
+    formats: Annotated[
+        bool,
+        typer.Option("--formats", help="Count the step's cells and errors in each format instead."),
+    ] = False,
 ) -> None:
     """Count the ECP5 cells of each named core configuration, before place and route."""
     from tmesh_lab.fpga import area, xilinx
@@ -36,6 +40,10 @@ def area(
         raise InvalidInput("only: it needs --routed")
     if lanes:
         cell_counts = xilinx.report_lanes()
+    elif formats:
+        from tmesh_lab.fpga.formats import report
+
+        cell_counts = report()
     elif routed:
         from tmesh_lab.fpga import routing
 
