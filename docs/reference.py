@@ -1,8 +1,9 @@
-"""Writes the reference pages that come from the code: commands, keys of files, and ports.
+"""Writes the reference pages that come from the code: commands, keys of files, ports and blocks.
 
 `make docs` runs it. A test fails while a page differs from the code.
 """
 
+import inspect
 import json
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -26,6 +27,7 @@ from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
+from tmesh_hw import tensor
 from tmesh_hw.ip import package
 
 #: Tables of a scenario file by the titles of their sections.
@@ -39,6 +41,15 @@ TABLES = {
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,
     "Tables [[reboots]]": Reboot,
+}
+
+#: The blocks of the library's page, each with the file of its golden model.
+BLOCKS = {
+    tensor.TensorStep: "fixed.py",
+    tensor.TensorKronecker: "fixed.py",
+    tensor.TensorMac: "fixed.py",
+    tensor.TensorPartialTrace: "fixed.py",
+    tensor.TensorJacobi: "jacobi.py",
 }
 
 #: These keys are only hashed into a swarm's id, so no page offers them.
@@ -133,6 +144,20 @@ def ports() -> Iterator[str]:
     yield package.tables()
 
 
+def library() -> Iterator[str]:
+    """The page of the Amaranth library as it stands, but with the present docstrings at its end."""
+    text = Path(__file__).with_name("library.md").read_text(encoding="utf-8")
+    yield "".join(text.partition("## The blocks\n")[:2])
+    yield "Import them from `tmesh_hw.tensor`. Each block's method `model` gives its exact bits."
+    for block, model in BLOCKS.items():
+        file = f"{block.__module__.rpartition('.')[2]}.py"
+        yield f"\n### {block.__name__}\n"
+        yield f"- Source: [`{file}`](../hw/tmesh_hw/tensor/{file})"
+        yield f"- Golden model: [`{model}`](../sw/tmesh/core/tensor/golden/{model})"
+        yield f"- cocotb bench: [`{file}`](../sim/tmesh_sim/benches/tensor/{file})\n"
+        yield f"```text\n{inspect.getdoc(block)}\n```"
+
+
 def _fields(table: type[Settings]) -> Iterator[str]:
     for name, field in table.model_fields.items():
         if (table, name) not in WITHOUT_EFFECT:
@@ -150,13 +175,14 @@ def _default(field: FieldInfo) -> str:
     return f" (`{json.dumps(field.default)}`)" if plain else ""
 
 
-#: Generators of pages by file names in docs/reference.
+#: Generators of pages by their paths from docs/reference.
 PAGES: dict[str, Callable[[], Iterator[str]]] = {
     "commands.md": commands,
     "scenario.md": keys,
     "node.md": node,
     "campaign.md": campaign,
     "ports.md": ports,
+    "../library.md": library,
 }
 
 

@@ -5,6 +5,9 @@
 - `tensor.TensorPartialTrace` reduces a 4×4 matrix to its two 2×2 parts.
 - `tensor.TensorJacobi` finds eigenvalues and eigenvectors.
 
+`tensor.TensorStep` chains the first three into one gate on two qubits. docs/library.md shows it in
+a user's design.
+
 The other packages are:
 
 - `numbers` and `blocks` hold the arithmetic, queues and memories that they are built from.

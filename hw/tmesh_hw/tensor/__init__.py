@@ -7,7 +7,7 @@ number of cycles later. Their arithmetic is a `Dataflow`, and their control a `T
 
 from .jacobi import TensorJacobi
 from .kronecker import TensorKronecker
-from .mac import TensorMac
+from .mac import TensorMac, stream_rows
 from .partial_trace import TensorPartialTrace
 from .step import TensorStep
 from .unit import TensorUnit
@@ -19,4 +19,5 @@ __all__ = [
     "TensorPartialTrace",
     "TensorStep",
     "TensorUnit",
+    "stream_rows",
 ]
