@@ -81,7 +81,7 @@ def test_the_step_is_exported(trunk):
 def test_the_tensor_benches_pass(trunk, name):
     done = run_make(trunk, "sim", f"ONLY={name}")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert name in done.stdout
+    assert name.replace("_", "-") in done.stdout
 
 
 @pytest.mark.slow

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from amaranth import Signal, Value
-from amaranth.hdl._ir import PortDirection
 from amaranth.lib import wiring
 
 from tmesh.support.errors import InvalidInput
@@ -34,17 +33,14 @@ def run_bench(
     if source.suffix != ".py" or not source.is_file():
         raise InvalidInput(f"tests: there is no Python file {source}")
     ports = {
-        "__".join(map(str, path)): (signal, _DIRECTIONS[member.flow])
-        for path, member, value in design.signature.flatten(design)
+        "__".join(map(str, path)): (signal, None)
+        for path, _, value in design.signature.flatten(design)
         if isinstance(signal := Value.cast(value), Signal)  # a block's `ready` is a constant
     }
     text = portable_verilog(convert(design, Portable(), ports=ports), TOP, TOP)
     folder.mkdir(parents=True, exist_ok=True)
     with _import_from(source.parent):
         tested(built(text, folder, ["clk", "rst", *ports], quick()), source.stem, folder, {})
-
-
-_DIRECTIONS = {wiring.In: PortDirection.Input, wiring.Out: PortDirection.Output}
 
 
 @contextlib.contextmanager

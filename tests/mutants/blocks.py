@@ -31,6 +31,7 @@ from tmesh_hw.ip.parallel_jacobi import ParallelJacobiBlock
 from tmesh_sim.bad_wire import KNOWN, carry
 from tmesh_sim.batches import check, check_clocks, transactions
 from tmesh_sim.benches import runner
+from tmesh_sim.benches.simulator import tested
 from tmesh_sim.board import VerilatedBytes
 from tmesh_sim.ethernet_board import VerilatedDatagrams
 from tmesh_sim.fuzz import fuzz
@@ -309,7 +310,7 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
     def fails(_: str) -> bool:
         selected = {"TMESH_MUTANT": os.environ["TMESH_MUTANT"]}
         try:
-            runner.tested(built, "ip_bench", folder, variables | selected)
+            tested(built, "tmesh_sim.benches.ip_bench", folder, variables | selected)
         except AssertionError, RuntimeError, SystemExit:
             return True
         return False

@@ -15,9 +15,8 @@ def test_the_error_of_a_stalled_pair_is_its_whole_change():
 
 
 @pytest.mark.slow
-def test_24_fraction_bits_follow_weak_swaps_that_16_lose():
+def test_24_fraction_bits_follow_weak_swaps():
     assert formats.measure_swap_error(24, seed=1) < 1e-4
-    assert formats.measure_swap_error(16, seed=1) > 0.01
 
 
 @pytest.mark.long

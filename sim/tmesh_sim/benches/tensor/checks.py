@@ -1,6 +1,5 @@
 """What the benches of the blocks share: conversions for their formulas, and the checks."""
 
-import functools
 import os
 from typing import Any
 
@@ -35,23 +34,19 @@ def split_parts(x: ComplexArray | FloatArray) -> FloatArray:
     return np.stack([x.real, x.imag], axis=-1)
 
 
-@functools.cache
-def load_block() -> Any:
-    """Return the block under test.
-
-    ``TMESH_BLOCK`` names it as ``tmesh verilog`` does, or ``TMESH_SHAPE`` as `build` does.
-    """
-    if "TMESH_BLOCK" in os.environ:
-        return catalogue.block(os.environ["TMESH_BLOCK"])
-    name, f, lanes = os.environ["TMESH_SHAPE"].split()
-    return build(name, int(f), int(lanes))
-
-
 class BlockChecker:
-    """Checks the export of a `block` for a `vendor`. `rng` is for the stimulus."""
+    """Checks the export of a `block` for a `vendor`. `rng` is for the stimulus.
+
+    ``TMESH_BLOCK`` names the block as ``tmesh verilog`` does, or ``TMESH_SHAPE`` as `build` does.
+    """
 
     def __init__(self, dut: Any) -> None:
-        self.block = load_block()
+        self.block: Any
+        if "TMESH_BLOCK" in os.environ:
+            self.block = catalogue.block(os.environ["TMESH_BLOCK"])
+        else:
+            name, f, lanes = os.environ["TMESH_SHAPE"].split()
+            self.block = build(name, int(f), int(lanes))
         self.vendor = os.environ.get("TMESH_VENDOR", "portable")
         self.packets = Packets(self.block)
         self.driver = StreamDriver(dut, self.packets.list_beat_fields("o"))
