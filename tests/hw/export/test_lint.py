@@ -43,6 +43,8 @@ CORNERS = [
     "tensor-partial-trace --beat=128",
     "'tensor-step interval=16' --beat=128",
     "tensor-step --vendor=ecp5",
+    "'tensor-step interval=16 f=10' --beat=32 --flag-word --vendor=ecp5",
+    "'tensor-step interval=16 f=24' --beat=64 --vendor=ecp5",
 ]
 
 
