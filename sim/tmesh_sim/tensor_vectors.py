@@ -15,7 +15,6 @@ from tmesh.core.tensor.golden import fixed, weigh
 from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.patient import PatientBlock
-from tmesh_hw.tensor.formats import TRACE_WIDTH
 from tmesh_sim import operands
 from tmesh_sim.payload_rows import rows
 
@@ -100,7 +99,8 @@ def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vecto
     traces = (states * 2.0 ** rng.uniform(8, 19, (n, 1, 1))).astype(np.int64)
     edges = states << rng.integers(8, 20, (n, 1, 1))
     edges[:, :, 0] += rng.integers(-1, 2, (n, 1)) << rng.integers(0, 24, (n, 1))
-    wild = operands.integers(rng, (n, 2, 4), TRACE_WIDTH) >> rng.integers(0, 16, (n, 1, 1))
+    wild = operands.integers(rng, (n, 2, 4), dut.block.format.trace_width)
+    wild >>= rng.integers(0, 16, (n, 1, 1))
     given, flags = _choose_rows(rng, traces, edges, wild), rng.random(n) < 0.1
     result = dut.block.model(given)
     notes = result.weight, result.saturated | flags, result.vanished

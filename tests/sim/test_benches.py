@@ -13,6 +13,7 @@ import pytest
 from tmesh_hw.export import TOP, simulation_verilog, verilog
 from tmesh_sim.benches import report, runner, scores
 from tmesh_sim.benches.runner import BENCHES, run
+from tmesh_sim.benches.tensor import sign_off
 from tmesh_sim.vectors import cases
 
 #: The benches of `make test`: the tensor engine's four blocks. tests/hw checks every block without
@@ -156,6 +157,21 @@ def test_a_report_prints_each_result_as_it_ends_and_fails_with_any_bench(monkeyp
     assert lines[1:-1] == ["lanes 8", "lanes 4", "lanes 1"]
     assert lines[-1].startswith("benches: 2 passed, 1 failed")
     assert report.report("tensor-normalise", core=True) == 0
+
+
+def test_only_a_report_of_engines_ends_with_their_coverage(tmp_path, monkeypatch, capsys) -> None:
+    def check_bench(bench, seed):
+        (folder := report.find_folder(bench)).mkdir(exist_ok=True)
+        (folder / sign_off.COVERAGE_ROW).write_text(f"| {bench[2]} |", encoding="utf-8")
+        return True, "ok"
+
+    monkeypatch.setenv("TMESH_BENCHES", str(tmp_path))
+    monkeypatch.setattr(report, "ProcessPoolExecutor", ThreadPoolExecutor)
+    monkeypatch.setattr(report, "check_bench", check_bench)
+    report.report("tensor_engine")
+    assert "points hit |\n| 1 |\n| 4 |\n| 8 |\n" in capsys.readouterr().out
+    report.report(core=True)
+    assert "|" not in capsys.readouterr().out
 
 
 def test_scores_sum_the_vectors_and_keep_the_largest_error(tmp_path, monkeypatch) -> None:

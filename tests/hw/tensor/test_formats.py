@@ -8,7 +8,7 @@ from amaranth import EnableInserter, Fragment, Signal
 from amaranth.back import rtlil
 from amaranth.sim import Simulator
 
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import bounds, fixed
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace, TensorStep
 from tmesh_hw.vendor import use_vendor_cells
@@ -49,6 +49,22 @@ def test_a_step_under_a_random_clock_enable_gives_the_golden_bits(f):
     simulator.run()
     expected = pack_hermitian(step.model(u, pairs[:, 0], pairs[:, 1]).states).tolist()
     assert results == {f + 75 + 16 * number: pair for number, pair in enumerate(expected)}
+
+
+@pytest.mark.parametrize("f", range(10, 25))
+def test_a_step_keeps_its_bound_under_unitaries_and_projectors(f):
+    rng = np.random.default_rng(f)
+    u, a, b = operands.operators(rng, 3000, f), *(operands.states(rng, 3000, f) for _ in "ab")
+    result = fixed.evolve(u, a, b, f)
+    u, a, b = (x @ [1, 1j] / 2**f for x in (u, a, b))
+    y = u @ np.array([*map(np.kron, a, b)]) @ u.conj().swapaxes(1, 2)
+    y, weights = y.reshape(-1, 2, 2, 2, 2), np.trace(y, axis1=1, axis2=2).real
+    traces = np.stack([np.einsum("nikjk->nij", y), np.einsum("nkikj->nij", y)], axis=1)
+    unflagged = np.flatnonzero(~result.vanished & ~result.saturated)
+    assert len(unflagged) > 2900
+    for n in unflagged:
+        errors = result.states[n] @ [1, 1j] - 2**f * traces[n] / weights[n]
+        assert max(abs(errors.real).max(), abs(errors.imag).max()) <= bounds.evolve(weights[n], f)
 
 
 @pytest.mark.parametrize(("device", "multipliers"), [("LFE5U-25F", 4), ("xc7a35t", 0)])
