@@ -6,7 +6,6 @@ own loops are thus unrolled. Arrays have one flat index, which nothing checks.
 """
 
 import contextlib
-import ctypes
 import functools
 import hashlib
 import os
@@ -18,6 +17,7 @@ import numpy as np
 from llvmlite import ir
 
 from tmesh.core.compiler import loading
+from tmesh.core.compiler.calling import wrap_kernel
 from tmesh.support import machine_code
 from tmesh.support.files import digest_sources
 from tmesh.support.machine_code import find_processor
@@ -25,9 +25,14 @@ from tmesh.support.owners import locate_sources
 
 INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
-_ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": FLOAT}
-
-_view_memory: Any = (ctypes.c_char * 0).from_buffer
+#: The element of each type of array. A complex number is two floats.
+_ELEMENTS = {
+    "uint8": ir.IntType(8),
+    "int32": INT32,
+    "int64": INT64,
+    "float64": FLOAT,
+    "complex128": FLOAT,
+}
 
 _lock = threading.Lock()
 
@@ -87,8 +92,10 @@ class Symbol:
         return Symbol(self.code, self.code.call("fabs.f64", self.value))
 
     def __round__(self) -> "Symbol":
-        """Round a float as ``np.rint`` does."""
-        return Symbol(self.code, self.code.call("rint.f64", self.value))
+        """Round a float, or a vector of floats, as ``np.rint`` does."""
+        lanes = getattr(self.value.type, "count", 0)
+        name = f"rint.v{lanes}f64" if lanes else "rint.f64"
+        return Symbol(self.code, self.code.call(name, self.value))
 
     def equals(self, other: "Symbol") -> "Symbol":
         """Return the condition that two integers are equal."""
@@ -104,7 +111,7 @@ class Symbol:
         is_vector = isinstance(loaded.value.type, ir.VectorType)
         return loaded if is_vector else Symbol(self.code, self.code.convert(loaded, INT64))
 
-    def __setitem__(self, index: "Symbol | int", number: "Symbol | int") -> None:
+    def __setitem__(self, index: "Symbol | int", number: "Symbol | float") -> None:
         value = self.code.convert(number, self.value.type.pointee)
         self.code.builder.store(value, self.skip(index).value, align=1)
 
@@ -114,6 +121,10 @@ class Symbol:
             return self
         code = self.code
         return Symbol(code, code.builder.gep(self.value, [code.convert(count, INT64)]))
+
+    def as_table(self) -> "Symbol":
+        """Return this array, so that a formula gets its rows as a `BatchRow`."""
+        return Symbol(self.code, self.value, ndim=2)
 
     def align(self) -> "Symbol":
         """Return this array from the next line of the processor's cache on, within 64 bytes."""
@@ -127,20 +138,34 @@ class Symbol:
 
 
 class Routine:
-    """The function that a kernel emits. It has `parameters` of LLVM's types, and returns int64."""
+    """The function that a kernel emits. It returns int64, and gets an array of 64-bit words."""
 
-    def __init__(self, parameters: Sequence[Any]) -> None:
-        function = ir.Function(ir.Module(), ir.FunctionType(INT64, parameters), machine_code.ENTRY)
+    def __init__(self) -> None:
+        signature = ir.FunctionType(INT64, [INT64.as_pointer()])
+        function = ir.Function(ir.Module(), signature, machine_code.ENTRY)
         function.attributes.add("nounwind")
         # Otherwise a spilled vector may straddle two lines of the cache, which costs up to 15 %.
         function.attributes.alignstack = 64
         self.builder = ir.IRBuilder(function.append_basic_block())
         self.processor = find_processor()
 
+    def read_argument(self, place: int, element: Any, ndim: int = 0) -> Symbol:
+        """Return the kernel's argument at a `place`: an `element`, or an array with `ndim` axes."""
+        word = Symbol(self, self.builder.function.args[0]).skip(place)
+        kind = element.as_pointer() if ndim else element
+        return Symbol(self, word.view(kind).load(0).value, ndim)
+
     def allocate(self, element: Any, count: int = 1) -> Symbol:
         """Return an array on the stack. LLVM keeps a single element in registers."""
         with self.builder.goto_entry_block():
             return Symbol(self, self.builder.alloca(element, count))
+
+    def define_table(self, numbers: Sequence[int]) -> Symbol:
+        """Return a constant array of int32."""
+        kind, module = ir.ArrayType(INT32, len(numbers)), self.builder.module
+        table = ir.GlobalVariable(module, kind, module.get_unique_name("table"))
+        table.initializer, table.global_constant, table.linkage = kind(numbers), True, "private"
+        return Symbol(self, table).view(INT32)
 
     @contextlib.contextmanager
     def loop(
@@ -266,49 +291,45 @@ class EmittedKernel:
 
     def __call__(self, *arguments: Any, is_long: bool = False) -> int:
         """Run the kernel. Only a call that `is_long` releases the GIL, which is slow to regain."""
-        functions, values = self._prepare(arguments)
-        return functions[is_long](*values)
+        return self.find_function(arguments, is_long=is_long)(*arguments)
 
     def bind(self, *arguments: Any) -> Callable[[], int]:
-        """Return a quick call with these `arguments`, whose arrays must be writable."""
-        functions, values = self._prepare(arguments)
-        return functools.partial(functions[False], *values)
+        """Return a quick call with these `arguments`."""
+        return functools.partial(self.find_function(arguments), *arguments)
 
-    def _prepare(self, arguments: Sequence[Any]) -> tuple[list[Callable[..., int]], list[Any]]:
-        kinds, values = list[Any](), []
-        for x in arguments:
-            if isinstance(x, np.ndarray):
-                kinds.append((x.dtype, x.ndim))
-                try:
-                    values.append(_view_memory(x))
-                except TypeError, ValueError:  # a read-only array takes the slower way
-                    assert x.flags.c_contiguous
-                    values.append(x.ctypes.data)
-            else:
-                kinds.append(float if isinstance(x, float) else int)
-                values.append(x)
+    def find_function(
+        self, arguments: Sequence[Any], *, is_long: bool = False
+    ) -> Callable[..., int]:
+        """Return the machine code for the types of `arguments`, which it does not check again."""
+        kinds = [
+            (x.dtype, x.ndim)
+            if isinstance(x, np.ndarray)
+            else float
+            if isinstance(x, float)
+            else int
+            for x in arguments
+        ]
         if not (functions := loading.functions.get(key := (self, *kinds))):
             loading.stop_unless_loading()
             with _lock:
                 functions = loading.functions.get(key) or self._load(kinds)
                 loading.functions[key] = functions
-        return functions, values
+        return functions[is_long]
 
     def _load(self, kinds: list[Any]) -> list[Callable[..., int]]:
         key = _SOURCES, self._emit.__module__, self._emit.__name__, kinds, find_processor()
         address = machine_code.load_function(
             repr(key), lambda: self._write_module(kinds), lambda: _hash_sources() == _SOURCES
         )
-        types = [ctypes.c_double if kind is float else ctypes.c_void_p for kind in kinds]
-        conventions = ctypes.PYFUNCTYPE, ctypes.CFUNCTYPE
-        return [convention(ctypes.c_int64, *types)(address) for convention in conventions]
+        return [wrap_kernel(address, kinds, is_long=is_long) for is_long in (False, True)]
 
     def _write_module(self, kinds: list[Any]) -> str:
-        numbers = {int: INT64, float: FLOAT}
-        code = Routine([numbers.get(k) or _ELEMENTS[str(k[0])].as_pointer() for k in kinds])
+        code, numbers = Routine(), {int: INT64, float: FLOAT}
         symbols = [
-            Symbol(code, value, 0 if kind in numbers else kind[1])
-            for kind, value in zip(kinds, code.builder.function.args, strict=True)
+            code.read_argument(place, numbers[kind])
+            if kind in numbers
+            else code.read_argument(place, _ELEMENTS[str(kind[0])], max(kind[1], 1))
+            for place, kind in enumerate(kinds)
         ]
         code.builder.ret(code.convert(self._emit(code, *symbols) or 0, INT64))
         return str(code.builder.module)
