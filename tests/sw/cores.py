@@ -3,17 +3,19 @@
 import numpy as np
 
 import tmesh
+from tests.sw.float_core import open_float64
 from tmesh.core.config import DEFAULT_ENGINE, core_config
 from tmesh.core.devices import attach_core
 from tmesh.core.devices.precompile import ModelledConnection
-from tmesh.core.devices.software import open_float64
 from tmesh.core.tensor.golden.instructions import Sweep
 from tmesh.core.tensor.host import TunedTensor
 
 
 def open_named(name, config=DEFAULT_ENGINE):
-    """Open a device of `open_core`, or `float64`."""
-    return open_float64(config) if name == "float64" else tmesh.open_core(name, config)
+    """Open a device of `open_core` without a tolerance, or `float64`."""
+    if name == "float64":
+        return open_float64(config)
+    return tmesh.open_core(name, config, tolerance=None)
 
 
 def open_modelled(config=DEFAULT_ENGINE):

@@ -29,7 +29,6 @@ def run_fusion[Result](
     `fuse` must have no side effect, since it may run twice.
     """
     from tmesh.core.devices.software import open_model
-    from tmesh.core.devices.tolerance import suspend_tolerance
 
     if device.is_closed:
         raise InvalidInput("this core is closed")
@@ -37,8 +36,7 @@ def run_fusion[Result](
     if suits_kind(device.config, kind):
         core = FusionCore(device)
         try:
-            with suspend_tolerance():
-                result = fuse(core)
+            result = fuse(core)
         except NotSupported as refusal:
             if device.connection is None:
                 raise

@@ -96,6 +96,8 @@ def flag(name: str, value: object) -> bool:
 
 def choice[Option: (int, str)](name: str, value: object, options: Sequence[Option]) -> Option:
     """Return the entry of `options` (all ints or all strings) that equals `value`."""
+    if type(value) is int and value in options:
+        return options[options.index(value)]
     given: object = value
     if not isinstance(value, str | bool):
         try:
@@ -161,6 +163,8 @@ def complexes_or_nan(name: str, value: object) -> npt.NDArray[np.complex128]:
     """Return `value` as a complex128 array of any shape, allowing NaN and infinity."""
     if type(value) is np.ndarray and value.dtype == np.complex128:
         return value
+    if type(value) is np.ndarray and value.dtype == np.float64:
+        return value.astype(np.complex128)  # the general checks take longer than a short kernel
     with np.errstate(over="ignore"):
         return _to_array(name, value, "complex numbers").astype(np.complex128, copy=False)
 

@@ -24,6 +24,8 @@ works. The ledger's `tmesh.payments.Refused` and `tmesh.payments.MayStillCommit`
 subclasses of `TMeshError`. Any other exception is a bug in T-MESH.
 """
 
+from typing import Any
+
 
 class TMeshError(Exception):
     """The base class of every error that T-MESH raises on purpose."""
@@ -76,7 +78,12 @@ class NotSupported(TMeshError, RuntimeError):
 
 
 class ToleranceExceeded(NotSupported):
-    """A result is further from that of float64 than the `tolerance` of `tmesh.open_core` allows."""
+    """A result is further from that of float64 than the `tolerance` of `tmesh.open_core` allows.
+
+    `result` is what the call would have returned in float64.
+    """
+
+    result: Any
 
 
 class EngineError(TMeshError, RuntimeError):

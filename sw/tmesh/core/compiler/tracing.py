@@ -18,6 +18,7 @@ from llvmlite import ir
 
 from tmesh.core.compiler.emitting import (
     FLOAT,
+    INT32,
     INT64,
     EmittedKernel,
     Routine,
@@ -43,6 +44,9 @@ COUNT_BITS = 32
 #: The rows that a thread takes at a time. A call with fewer keeps the GIL.
 ROWS_PER_JOB = 1 << 14
 
+#: The numbers in a line of the processor's cache.
+_LINE = 8
+
 #: Adding a small integer to this float adds it to its bits. AVX2 has no instruction to convert.
 _BIAS = 1.5 * 2.0**52
 
@@ -53,7 +57,7 @@ _ORDERS = {np.less: "<", np.less_equal: "<=", np.greater: ">", np.greater_equal:
 _CHOICES = {np.minimum: "<", np.maximum: ">"}
 
 
-def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callable[..., int]:
+def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> "RowKernel":
     """Return a kernel that runs `formula` on all rows of tables, and counts its true results.
 
     The formula gets `TracedLanes` for a float, a `Symbol` for an int, and a `BatchRow` for an
@@ -66,37 +70,62 @@ def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callab
 
 
 class RowKernel:
-    """The kernel that `for_each_row` describes."""
+    """The kernel that `for_each_row` describes. If it `is_light`, a thread takes more rows."""
 
-    def __init__(self, formula: Callable[..., Real], *, halts: bool = False) -> None:
+    def __init__(
+        self, formula: Callable[..., Real], *, halts: bool = False, is_light: bool = False
+    ) -> None:
+        self._is_light = is_light
+
         @functools.wraps(formula)
         def emit(code: Routine, *symbols: Symbol) -> Symbol:
             return emit_rows(code, formula, symbols, halts=halts)
 
         self._kernel = EmittedKernel(emit)
 
-    def bind(self, *arguments: Any) -> Callable[[], int]:
-        """Return a quick call that visits the few rows of the last of `arguments` once."""
-        return self._kernel.bind(0, 1, 1, np.array([[0, len(arguments[-1])]]), *arguments)
+    def bind(
+        self, rows: int, numbers: Sequence[float], examples: Sequence[Any]
+    ) -> Callable[..., int]:
+        """Return a quick call that visits so many `rows` once, and passes `numbers` first.
+
+        It takes the other arguments, and reads each array as if it had the type of its example.
+        """
+        spans = np.array([[0, rows]])
+        return self._bind_loops(rows, spans, range(1), numbers, examples)
 
     def __call__(
         self, *arguments: Any, spans: IntArray | None = None, repeats: range = range(1)
     ) -> int:
-        kernel = self._kernel
         rows = len(arguments[-1])
         spans = np.array([[0, rows]]) if spans is None else spans
-        if rows < ROWS_PER_JOB * len(spans):
-            loops = repeats.start, repeats.stop, len(spans), spans
-            return kernel(*loops, *arguments, is_long=rows * len(repeats) >= ROWS_PER_JOB)
+        return self._bind_loops(rows, spans, repeats, (), arguments)(*arguments)
 
-        def run_piece(repeat: int, *span: int) -> int:
-            return kernel(repeat, repeat + 1, 1, np.array([span]), *arguments, is_long=True)
+    def _bind_loops(
+        self,
+        rows: int,
+        spans: IntArray,
+        repeats: range,
+        numbers: Sequence[float],
+        examples: Sequence[Any],
+    ) -> Callable[..., int]:
+        fixed = repeats.start, repeats.stop, len(spans), spans, *numbers
+        size = ROWS_PER_JOB * (8 if self._is_light else 1)
+        is_long = rows * len(repeats) >= size
+        kernel = self._kernel.find_function((*fixed, *examples), is_long=is_long)
+        if rows < size * len(spans):
+            return functools.partial(kernel, *fixed)
 
-        return sum(
-            spread_rows(functools.partial(run_piece, repeat), start, stop, ROWS_PER_JOB)
-            for repeat in repeats
-            for start, stop in spans.tolist()
-        )
+        def run_in_threads(*arguments: Any) -> int:
+            def run_piece(repeat: int, *span: int) -> int:
+                return kernel(repeat, repeat + 1, 1, np.array([span]), *numbers, *arguments)
+
+            return sum(
+                spread_rows(functools.partial(run_piece, repeat), start, stop, size)
+                for repeat in repeats
+                for start, stop in spans.tolist()
+            )
+
+        return run_in_threads
 
 
 def emit_rows(
@@ -111,11 +140,25 @@ def emit_rows(
     total[0] = 0
     with _Loops(code, *symbols[:4]) as loops:
         results = formula(*map(loops.trace, symbols[4:]))
-        for n, result in enumerate(results if isinstance(results, tuple) else [results]):
-            total[0] += loops.count_true(result) << COUNT_BITS * n
-        if halts:
-            code.return_if(total[0])
+        if flags := results if isinstance(results, tuple) else [results]:
+            is_flagged = loops.find_any(functools.reduce(np.bitwise_or, flags))
+            with code.builder.if_then(is_flagged.value, likely=False):
+                for n, flag in enumerate(flags):
+                    total[0] += loops.count_true(flag) << COUNT_BITS * n
+                if halts:
+                    code.return_if(total[0])
     return total[0]
+
+
+def emit_pass(
+    code: Routine, formula: Callable[..., Real], rows: Symbol | int, *arguments: Symbol
+) -> Symbol:
+    """Emit `formula` for so many `rows`, once. Return its count of true results."""
+    span = code.allocate(INT64, 2)
+    span[0] = 0
+    span[1] = rows
+    zero, one = (Symbol(code, INT64(n)) for n in (0, 1))
+    return emit_rows(code, formula, [zero, one, one, span, *arguments], halts=False)
 
 
 def until_true(formula: Callable[..., Real]) -> Callable[..., int]:
@@ -137,21 +180,56 @@ def branch_if_any(condition: Real, rare: Callable[[], Real], usual: Callable[[],
 
     Both store their own results, and end no stage. Returns the flags of `rare`, or false.
     """
+
+    def run_usual() -> list[Real]:
+        usual()
+        return [condition.loops.wrap(condition.vector.type(None))]
+
+    return choose_if_any(condition, lambda: [rare()], run_usual)[0]
+
+
+def choose_if_any(
+    condition: Real, rare: Callable[[], list[Real]], usual: Callable[[], list[Real]]
+) -> list[Real]:
+    """Return the results of `rare` where `branch_if_any` would run it, or those of `usual`."""
     loops = condition.loops
-    builder = loops.builder
-    is_rare = loops.count_true(condition) > 0
-    with builder.if_else(is_rare.value, likely=False) as (then, otherwise):
-        with then:
-            flagged = rare().vector, builder.block
-        loops.forget_fetched()
-        with otherwise:
-            usual()
-            unflagged = condition.vector.type(None), builder.block
-    loops.forget_fetched()
-    flags = builder.phi(condition.vector.type)
-    flags.add_incoming(*flagged)
-    flags.add_incoming(*unflagged)
-    return loops.wrap(flags)
+    builder, outcomes = loops.builder, []
+    with builder.if_else(loops.find_any(condition).value, likely=False) as branches:
+        for branch, compute in zip(branches, (rare, usual), strict=True):
+            with branch:
+                outcomes.append(([loops.fetch(x) for x in compute()], builder.block))
+            loops.forget_fetched()
+    merged = [builder.phi(vector.type) for vector in outcomes[0][0]]
+    for vectors, block in outcomes:
+        for phi, vector in zip(merged, vectors, strict=True):
+            phi.add_incoming(vector, block)
+    # A later stage stores a vector directly behind its instruction, which must not be a phi.
+    return [loops.wrap(builder.select(ir.IntType(1)(1), phi, phi)) for phi in merged]
+
+
+def map_block(emit: Callable[[list[Symbol]], list[Symbol]], numbers: Sequence[Real]) -> list[Real]:
+    """Let `emit` turn whole `numbers` into others, as vectors of int32 that hold a whole block.
+
+    This ends the stage.
+    """
+    loops = numbers[0].loops
+    code, block = loops.code, ir.VectorType(INT32, BLOCK)
+    narrow = ir.VectorType(INT32, loops.lanes)
+
+    def locate(memory: Symbol) -> Symbol:
+        return memory.view(INT32).skip(loops.stage).view(narrow)
+
+    operands = [code.allocate(block) for _ in numbers]
+    for memory, number in zip(operands, numbers, strict=True):
+        integers = loops.emit_integers(loops.fetch(number))
+        locate(memory)[0] = Symbol(code, code.builder.trunc(integers, narrow))
+    loops.end_stage()
+    results = []
+    for word in emit([memory[0] for memory in operands]):
+        results.append(code.allocate(block))
+        results[-1][0] = word
+    loops.begin_stage()
+    return [loops.wrap(code.builder.sitofp(locate(x)[0].value, loops.floats)) for x in results]
 
 
 def round_small(x: Real) -> Real:
@@ -202,10 +280,13 @@ class _Loops(contextlib.ExitStack):
         self._outer, self._inner = (self.enter_context(contextlib.ExitStack()) for _ in range(2))
         self.begin_stage()
 
-    def begin_stage(self) -> None:
+    def end_stage(self) -> None:
         self._inner.close()
-        self._stage = self._inner.enter_context(self.code.loop(0, self._rows, self.lanes))
-        self.row = self._first + self._stage
+
+    def begin_stage(self) -> None:
+        self.end_stage()
+        self.stage = self._inner.enter_context(self.code.loop(0, self._rows, self.lanes))
+        self.row = self._first + self.stage
         self.forget_fetched()
 
     def forget_fetched(self) -> None:
@@ -214,7 +295,7 @@ class _Loops(contextlib.ExitStack):
 
     def repeat_rest(self, count: Symbol) -> Symbol:
         """Run the rest of the formula `count` times for each block, and return the counter."""
-        self._inner.close()
+        self.end_stage()
         counter = self._outer.enter_context(self.code.loop(0, count))
         self.begin_stage()
         return counter
@@ -226,6 +307,11 @@ class _Loops(contextlib.ExitStack):
         with self.builder.goto_block(self.prologue):
             return TracedLanes(self, self.code.convert(argument, self.floats))
 
+    def find_any(self, x: Real) -> Symbol:
+        """Return the condition that `x` is true in any lane, also beyond the span."""
+        bits = self.builder.bitcast(self.fetch(x), ir.IntType(self.lanes))
+        return Symbol(self.code, self.builder.icmp_unsigned("!=", bits, bits.type(0)))
+
     def count_true(self, x: Real) -> Symbol:
         """Count the lanes within the span in which `x` is true."""
         builder, left = self.builder, self.code.convert(self.stop - self.row, self.words)
@@ -234,13 +320,13 @@ class _Loops(contextlib.ExitStack):
         return Symbol(self.code, builder.ctpop(builder.zext(bits, INT64)))
 
     def wrap(self, vector: Any) -> TracedLanes:
-        return TracedLanes(self, vector, self._stage)
+        return TracedLanes(self, vector, self.stage)
 
     def fetch(self, x: Real) -> Any:
         """Return the vector of `x` for use in the present stage."""
         if not isinstance(x, TracedLanes):
             return make_constant(self.floats, float(x) + 0.0)
-        if x.stage is None or x.stage is self._stage:
+        if x.stage is None or x.stage is self.stage:
             return x.vector
         if id(x) not in self._fetched:
             self._fetched[id(x)] = x, x.emit() if isinstance(x, _CheapLanes) else self._restore(x)
@@ -256,7 +342,7 @@ class _Loops(contextlib.ExitStack):
                 builder.position_after(x.vector)
                 vector = x.vector if is_float else builder.sext(x.vector, kind)
                 x.saved.view(FLOAT).skip(x.stage).view(kind)[0] = Symbol(self.code, vector)
-        vector = x.saved.view(FLOAT).skip(self._stage).view(kind)[0].value
+        vector = x.saved.view(FLOAT).skip(self.stage).view(kind)[0].value
         return vector if is_float else builder.icmp_signed("<", vector, self.words(0))
 
     def emit_ufunc(self, ufunc: Any, vectors: Sequence[Any]) -> Any:
@@ -336,15 +422,40 @@ class BatchRow:
 
     def write(self, numbers: Sequence[Real]) -> None:
         """Set all numbers of the row."""
-        loops, code, size = self.loops, self.loops.code, 1 if len(numbers) % 2 else 2
+        loops, size = self.loops, 1 if len(numbers) % 2 else 2
         vectors = [loops.emit_floats(loops.fetch(number)) for number in numbers]
         if self.data.value.type.pointee == INT64:
             vectors = list(map(loops.emit_integers, vectors))
+        if len(vectors) == 1 and self.indices is None:
+            self._write_column(vectors[0])
+        else:
+            self._write_lanes(vectors, size)
+
+    def _write_column(self, vector: Any) -> None:
+        loops = self.loops
+        is_whole = loops.stop - loops.row > loops.lanes - 1
+        with loops.builder.if_else(is_whole.value, likely=True) as (whole, last):
+            with whole:
+                target = self.data.skip(loops.row + self.offset).view(vector.type)
+                target[0] = Symbol(loops.code, vector)
+            with last:
+                self._write_lanes([vector], 1)
+
+    def _write_lanes(self, vectors: Sequence[Any], size: int) -> None:
+        code = self.loops.code
         columns = list(map(self._transpose, vectors[::size], vectors[size - 1 :: size]))
         for lane, row in enumerate(self._locate(len(vectors), size)):
             for n, pairs in enumerate(columns):  # neighbouring stores are the fastest
                 source, start = pairs[lane % 2], lane - lane % 2
                 row[n] = Symbol(code, code.shuffle(source, source, range(start, start + size)))
+
+    def prefetch(self, count: int) -> None:
+        """Ask the memory for the next block of a table with `count` numbers in a row."""
+        loops = self.loops
+        if self.data.ndim == 2:
+            ahead = self.data.skip((loops.row + BLOCK) * count)
+            for offset in range(0, loops.lanes * count, _LINE):
+                loops.code.prefetch(ahead.skip(offset))
 
     def load(self, index: Symbol) -> Real:
         """Return the floats from the flat `index` on, one in each lane."""

@@ -9,31 +9,32 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.devices import single_calls as calls
 from tmesh.core.devices.connection import Connection
-from tmesh.core.devices.tolerance import ToleranceCheck, check_tolerance
-from tmesh.core.devices.turns import take_turns
+from tmesh.core.devices.single_calls import SingleCall
+from tmesh.core.devices.tolerance import Run, ToleranceCheck
+from tmesh.core.devices.turns import find_lock, refuse_closed, take_turns, takes_its_turn
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor import operands, packing
+from tmesh.core.tensor.calls import StagedCalls
 from tmesh.core.tensor.commands import WEIGHTS
-from tmesh.core.tensor.floats import FloatMatrices
-from tmesh.core.tensor.golden import fixed, sized_jacobi
+from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import GoldenTensor
 from tmesh.core.tensor.joint import blocks
 from tmesh.core.tensor.joint.calls import FixedJoints
-from tmesh.core.tensor.joint.floats import FloatJoints
 from tmesh.core.tensor.joint.gates import GateList, read_gates
 from tmesh.core.tensor.joint.hyperedges import check_hyperedges
 from tmesh.core.tensor.joint.states import FORMAT, SIZES, count_qubits
 from tmesh.core.tensor.loop_operands import check_request
 from tmesh.core.tensor.matrices import FixedMatrices
-from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
+from tmesh.core.tensor.operands import KAPPAS, MatrixOperand, convert
+from tmesh.core.tensor.passes import PassRunner, Planner
 from tmesh.core.tensor.plans import SweepPlan
-from tmesh.core.tensor.results import MINIMUM_WEIGHT
 from tmesh.core.tensor.subsystems import require_qubits
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -81,14 +82,15 @@ class TensorEngine:
         self,
         unit: GoldenTensor,
         connection: Connection | None = None,
-        matrices: FixedMatrices | FloatMatrices | None = None,
-        joints: FixedJoints | FloatJoints | None = None,
+        *,
+        planner: Planner | None = None,
     ) -> None:
         self.name = connection.name if connection else "model"
         self.config, self.connection = unit.config, connection
         self._q, self._unit = unit.config.q, unit
-        self._matrices = matrices or FixedMatrices(unit)
-        self._joints = joints or FixedJoints(unit)
+        self._matrices, self._joints = FixedMatrices(unit), FixedJoints(unit)
+        self._stages = StagedCalls(self._matrices, self._q)
+        self._passes = PassRunner(self._stages, planner, self._q)
         self.tolerance_check: ToleranceCheck | None = None
         self.pose_units: Any = None  # `tmesh_robots.units.find_units` keeps them here
         self.is_closed = False
@@ -131,34 +133,25 @@ class TensorEngine:
     def __exit__(self, *exception: object) -> None:
         self.close()
 
-    @check_tolerance
+    @takes_its_turn
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
         """Return the Kronecker products a ⊗ b of matrices (..., 2^k, 2^k) with ‖a‖‖b‖ < 2.
 
         The product has at most six qubits. As in NumPy and QuTiP, `a` has the first ones, as the
         left factor. In Qiskit, `b` has them.
         """
-        left, right = operands.broadcast(
-            operands.read("a", a, self._q, operands.check_factor, *SIZES),
-            operands.read("b", b, self._q, operands.check_factor, *SIZES),
-        )
-        if left.order * right.order > 4:
-            return blocks.multiply_blocks(self.kron, left, right)
-        return self._matrices.kron(left, right).reshape(*left.lead, 4, 4)
+        return self._run_call(calls.KRON, convert("a", a), convert("b", b))
 
-    @check_tolerance
+    @takes_its_turn
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
         """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1.
 
         The basis is 00, 01, 10, 11, with qubit 0 as the left factor. Qiskit's is the right one.
         The result is not normalised, so a U that is not unitary lowers a state's trace.
         """
-        operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
-        y = self._matrices.conjugate(operator, joint)
-        self._matrices.warn_of_weak_step("conjugate", operator)
-        return y.reshape(*joint.lead, 4, 4)
+        return self._run_call(calls.CONJUGATE, convert("u", u), convert("x", x))
 
-    @check_tolerance
+    @takes_its_turn
     def partial_trace(self, x: npt.ArrayLike, keep: int | Sequence[int] = 0) -> ComplexArray:
         """Reduce the matrices X (..., 2^k, 2^k) of two to six qubits to the qubits `keep`.
 
@@ -169,13 +162,14 @@ class TensorEngine:
         are traced out, from the last to the first. Every density matrix meets that. An `x` from
         QuTiP or Qiskit is refused if, by its ``dims``, `keep` would name other subsystems.
         """
-        joint = operands.read("x", x, self._q, operands.check_hermitian, *SIZES[1:])
-        kept = blocks.check_kept(keep, count_qubits(joint.order))
-        require_qubits("x", x, kept)
-        if joint.order > 4 or len(kept) > 1:
-            return blocks.trace_blocks(self._matrices.add, joint, kept)
-        joint = joint._replace(rule=functools.partial(operands.check_reducible, keep=kept[0]))
-        return self._matrices.partial_trace(joint, kept[0]).reshape(*joint.lead, 2, 2)
+        joint = convert("x", x)
+        if joint is x and type(keep) is int and keep in (0, 1):  # every size has these qubits
+            kept: tuple[int, ...] = (keep,)
+        else:
+            size = self._stages.read_hermitian(joint, *SIZES[1:]).order
+            kept = blocks.check_kept(keep, count_qubits(size))
+            require_qubits("x", x, kept)
+        return self._run_call(calls.name_partial_trace(kept), joint)
 
     @overload
     def evolve(
@@ -192,7 +186,7 @@ class TensorEngine:
         self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: Literal[True]
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]: ...
 
-    @check_tolerance
+    @takes_its_turn
     def evolve(
         self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: bool = False
     ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
@@ -205,18 +199,9 @@ class TensorEngine:
         Raises ``ValueError`` if the spectral norm of U exceeds 1 by more than 2⁻¹⁰, or if p is
         below 2⁻⁸.
         """
-        weighed = checks.flag("weight", weight)
-        operator, first, second = operands.broadcast(
-            self._read_operator(u), self._read_state("a", a, 2), self._read_state("b", b, 2)
-        )
-        *evolved, p = self._matrices.evolve(operator, first, second)
-        self._matrices.warn_of_weak_step("evolve", operator)
-        new_a, new_b = (state.reshape(*first.lead, 2, 2) for state in evolved)
-        if weighed:
-            return new_a, new_b, np.maximum(p, MINIMUM_WEIGHT).reshape(first.lead)
-        return new_a, new_b
+        call = calls.WEIGHED_EVOLVE if checks.flag("weight", weight) else calls.EVOLVE
+        return self._run_call(call, convert("u", u), convert("a", a), convert("b", b))
 
-    @check_tolerance
     def evolve_pairs(
         self, u: npt.ArrayLike, states: npt.ArrayLike, pairs: npt.ArrayLike, repeats: int = 1
     ) -> ComplexArray:
@@ -253,15 +238,13 @@ class TensorEngine:
 
         Notes
         -----
-        Rounding errors add up over the steps. If they drive a state far outside the Bloch ball, the
-        core logs a warning and counts `saturations`. Its results are still valid states.
-        It also warns, once, of a state with over 2^f/16 steps, and of weak steps that rounding may
-        swallow. In Q(2,16), these are 4,096 steps, and partial swaps by less than 0.018 rad.
-        These warnings are guesses; the `tolerance` of `tmesh.open_core` measures the error.
+        Rounding errors add up over the steps, and a change below half an LSB is lost. So a long run
+        may raise `ToleranceExceeded`. Without a tolerance, its results are still valid states.
         """
-        operators, qubits = self._read_operator(u), self._read_qubits(states)
+        operators, qubits = self._stages.read_operator(u), self._read_qubits(states)
         rows = checks.rows("pairs", pairs, 2)
-        for row in np.flatnonzero((rows < 0) | (rows >= qubits.rows))[:1] // 2:
+        if (is_outside := rows.view(np.uint64) >= qubits.rows).any():
+            row = np.flatnonzero(is_outside)[0] // 2
             checks.numbered(f"pairs[{row}]", rows[row], qubits.rows, "states")
         checks.different("pairs", rows, "state")
         if operators.lead not in ((), (1,), (len(rows),)):
@@ -269,10 +252,10 @@ class TensorEngine:
                 f"u must have shape (4, 4), or ({len(rows)}, 4, 4) with one for each pair, "
                 f"not {operators.array.shape}"
             )
-        repeats = checks.integer("repeats", repeats, least=0)
-        return self._matrices.evolve_pairs(operators, qubits, rows, repeats if len(rows) else 0)
+        repeats = checks.integer("repeats", repeats, least=0) * bool(len(rows))
+        run = functools.partial(self._matrices.evolve_pairs, operators, pairs=rows, repeats=repeats)
+        return self._check_run("evolve_pairs", qubits, run, operators.array, rows, repeats)
 
-    @check_tolerance
     def apply_gates(self, gates: GateList, x: npt.ArrayLike) -> ComplexArray:
         """Apply each gate U in turn to joint density matrices X, as U X U†.
 
@@ -293,15 +276,17 @@ class TensorEngine:
 
         Notes
         -----
-        The core logs a warning if rounding swallows weak gates, or if a trace drifts by over
-        2⁻⁷ under unitary gates. The ``dims`` of `x` must fit the gates, as in `partial_trace`.
+        The ``dims`` of `x` must fit the gates, as in `partial_trace`.
         """
         joint = operands.read("x", x, self._q, operands.check_joint_state, *SIZES[1:])
         circuit = read_gates(gates, count_qubits(joint.order))
         require_qubits("x", x, circuit.members)
-        return self._joints.apply_gates(circuit, joint).reshape(joint.array.shape)
 
-    @check_tolerance
+        def run(states: MatrixOperand) -> ComplexArray:
+            return self._joints.apply_gates(circuit, states).reshape(states.array.shape)
+
+        return self._check_run("apply_gates", joint, run, circuit)
+
     def evolve_hyperedges(
         self, gates: GateList, states: npt.ArrayLike, hyperedges: npt.ArrayLike, repeats: int = 1
     ) -> ComplexArray:
@@ -331,10 +316,6 @@ class TensorEngine:
         ------
         ValueError
             For a bad gate, state or index, and for a hyperedge whose weight is below 2⁻⁸.
-
-        Notes
-        -----
-        The core warns, once, of a state with over 4,096 steps, and of weak gates.
         """
         qubits = self._read_qubits(states)._replace(q=FORMAT)
         rows = check_hyperedges(hyperedges, qubits.rows)
@@ -342,9 +323,12 @@ class TensorEngine:
         repeats = checks.integer("repeats", repeats, least=0)
         if not (len(rows) and circuit.pairs):
             repeats = 0
-        return self._joints.evolve_hyperedges(circuit, qubits, rows, repeats)
+        run = functools.partial(
+            self._joints.evolve_hyperedges, circuit, hyperedges=rows, repeats=repeats
+        )
+        return self._check_run("evolve_hyperedges", qubits, run, circuit, rows, repeats)
 
-    @check_tolerance
+    @takes_its_turn
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
 
@@ -355,35 +339,32 @@ class TensorEngine:
         If the inputs have the Bloch vectors r and s, the result has the Bloch vector
         2(r + s)/(3 + r·s). The probability is (3 + r·s)/4.
         """
-        state, _, visibility = self.evolve(SYMMETRIC, a, b, weight=True)
-        return state, np.clip(visibility, 0.5, 1)
+        return self._run_call(calls.INTERFERE, SYMMETRIC, convert("a", a), convert("b", b))
 
-    @check_tolerance
+    @takes_its_turn
     def purify(self, a: npt.ArrayLike, kappa: int) -> ComplexArray:
         """Make density matrices ρ = `a` (..., 2, 2) purer: return ρ^κ/Tr ρ^κ, for κ = 1, 2, 4 or 8.
 
         The Bloch vector keeps its direction, and its length grows from r to tanh(κ·artanh r).
         """
-        exponent, state = checks.choice("kappa", kappa, KAPPAS), self._read_state("a", a, 2)
-        return self._matrices.purify(state, exponent).reshape(state.array.shape)
+        call = calls.PURIFY[checks.choice("kappa", kappa, KAPPAS)]
+        return self._run_call(call, convert("a", a))
 
-    @check_tolerance
+    @takes_its_turn
     def purity(self, a: npt.ArrayLike) -> FloatArray:
         """Return the purity Tr ρ² of density matrices (..., 2, 2)."""
-        state = self._read_state("a", a, 2)
-        return np.clip(self._matrices.purity(state), 0.5, 1).reshape(state.lead)
+        return self._run_call(calls.PURITY, convert("a", a))
 
-    @check_tolerance
+    @takes_its_turn
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
         ‖X‖₂ must be below 2. An engine solves the sizes 2 and 4. Only ``model`` solves the other
         sizes up to 8, with the bits of the exported solvers.
         """
-        matrices = self._read_hermitian(x, *sized_jacobi.SIZES)
-        return self._matrices.eigvalsh(matrices).reshape(matrices.array.shape[:-1])
+        return self._run_call(calls.EIGVALSH, convert("x", x))
 
-    @check_tolerance
+    @takes_its_turn
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
@@ -391,11 +372,9 @@ class TensorEngine:
         eigenvectors are the columns of the second result (..., n, n), as in NumPy, and their phases
         are arbitrary.
         """
-        matrices = self._read_hermitian(x, *sized_jacobi.SIZES)
-        (values, vectors), shape = self._matrices.eigh(matrices), matrices.array.shape
-        return values.reshape(shape[:-1]), vectors.reshape(shape)
+        return self._run_call(calls.EIGH, convert("x", x))
 
-    @check_tolerance
+    @takes_its_turn
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
         """Return the von Neumann entropy in nats of density matrices (..., n, n).
 
@@ -404,8 +383,8 @@ class TensorEngine:
         With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
         diagonal holds the probabilities of a measurement in the standard basis.
         """
-        state = self._read_state("x", x, *sized_jacobi.SIZES)
-        return self._matrices.entropy(state, checks.flag("diagonal", diagonal)).reshape(state.lead)
+        call = calls.SHANNON_ENTROPY if checks.flag("diagonal", diagonal) else calls.ENTROPY
+        return self._run_call(call, convert("x", x))
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
@@ -486,20 +465,27 @@ class TensorEngine:
         self.saturations += reply.saturations
         return reply
 
-    def _read_operator(self, u: npt.ArrayLike) -> MatrixOperand:
-        return operands.read("u", u, self._q, operands.check_operator, 4)
+    def _run_call(self, call: SingleCall, *arrays: ComplexArray) -> Any:
+        with find_lock(self):
+            if self.is_closed:
+                refuse_closed()
+            before, check = self._unit.saturations, self.tolerance_check
+            results, is_suspect = self._passes.run(call.work, arrays)
+            if check and (is_suspect or check.is_fine):
+                check.check_call(call, arrays, results, self._unit.saturations != before)
+            elif check and call.starts_run:
+                check.start_run(call, arrays, results)
+        return call.present(results)
 
-    def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> MatrixOperand:
-        return operands.read("x", x, self._q, operands.check_hermitian, *sizes)
+    def _check_run(self, name: str, states: MatrixOperand, run: Run, *others: Any) -> ComplexArray:
+        check = self.tolerance_check
+        return check.check_run(name, states, run, *others) if check else run(states)
 
     def _read_qubits(self, states: npt.ArrayLike) -> MatrixOperand:
-        qubits = self._read_state("states", states, 2)
+        qubits = self._stages.read_state("states", states, 2)
         if len(qubits.lead) != 1:
             raise InvalidInput(f"states must have shape (n, 2, 2), not {qubits.array.shape}")
         return qubits
-
-    def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> MatrixOperand:
-        return operands.read(name, value, self._q, operands.check_state, *sizes)
 
 
 def _check_sweep_links(links: ColouredLinks, agents: int) -> ColouredLinks:

@@ -6,7 +6,7 @@ import os
 import threading
 import weakref
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NoReturn
 
 from tmesh.support.errors import InvalidInput
 
@@ -23,23 +23,38 @@ def take_turns[T: type](cls: T) -> T:
     The core is the instance's attribute `core` if it has one, and else the instance itself.
     """
     for name, member in list(vars(cls).items()):
-        if inspect.isfunction(member) and not name.startswith("_"):
+        is_public = inspect.isfunction(member) and not name.startswith("_")
+        if is_public and not hasattr(member, "takes_its_turn"):
             setattr(cls, name, _guard_method(member))
     return cls
+
+
+def takes_its_turn[Method: Callable[..., Any]](method: Method) -> Method:
+    """Spare a `method` the wrapper of `take_turns`, which would take a third of a short call."""
+    vars(method)["takes_its_turn"] = True
+    return method
+
+
+def find_lock(core: object) -> threading.RLock:
+    """Return the lock of a `core`."""
+    if not (lock := _locks.get(id(core))):
+        weakref.finalize(core, _locks.pop, id(core), None)
+        lock = _locks.setdefault(id(core), threading.RLock())
+    return lock
+
+
+def refuse_closed() -> NoReturn:
+    """Raise the error of a core that is closed."""
+    raise InvalidInput("this core is closed")
 
 
 def _guard_method(method: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(method)
     def call(self: object, *arguments: Any, **named: Any) -> Any:
         core: Any = getattr(self, "core", self)
-        with _locks.get(id(core)) or _create_lock(core):
+        with find_lock(core):
             if core.is_closed and method.__name__ != "close":
-                raise InvalidInput("this core is closed")
+                refuse_closed()
             return method(self, *arguments, **named)
 
     return call
-
-
-def _create_lock(core: object) -> threading.RLock:
-    weakref.finalize(core, _locks.pop, id(core), None)
-    return _locks.setdefault(id(core), threading.RLock())

@@ -30,6 +30,8 @@ OPERATOR_DRIFT = 2.0**-10
 #: The exponents κ that a purification ρ^κ/Tr ρ^κ may have.
 KAPPAS = (1, 2, 4, 8)
 
+_COMPLEX = np.dtype(np.complex128)
+
 _SCALE = "scale it down, and the results up"
 _NORMALISE = "normalise it by dividing by its trace"
 _SHRINK = "divide it by its norm, or take the nearest unitary"
@@ -95,6 +97,13 @@ class MatrixOperand(NamedTuple):
 
 #: A function that checks the numbers of an operand, and returns the matrices to compute with.
 Rule = Callable[[MatrixOperand], ComplexArray]
+
+
+def convert(name: str, value: object) -> ComplexArray:
+    """Return the argument `name` as a C-contiguous array of complex numbers, of any shape."""
+    if type(value) is np.ndarray and value.dtype is _COMPLEX and value.flags.c_contiguous:
+        return value
+    return np.asarray(checks.complexes_or_nan(name, value), order="C")
 
 
 def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> MatrixOperand:
@@ -213,6 +222,15 @@ def check_joint_state(x: MatrixOperand) -> ComplexArray:
         demand = "must not have negative eigenvalues, found"
         _require(lowest >= -limit, x, demand, lowest, "clip them to 0")
     return array
+
+
+def accept_returned(x: MatrixOperand, shadows: ComplexArray) -> ComplexArray:
+    """Apply `check_joint_state` to the `shadows` of a core's own results, and return (X + X†)/2.
+
+    A result within the tolerance may have drifted further than another operand may.
+    """
+    check_joint_state(x._replace(array=shadows))
+    return _symmetrise(x, _NORMALISE)
 
 
 def find_state_limit(q: Q) -> float:

@@ -19,6 +19,9 @@ log = logging.getLogger("tmesh")
 #: Weights below this are refused: the result would be noise.
 MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
 
+#: From this weight on, the division leaves a step's error within the bound of a single call.
+BOUNDED_WEIGHT = 1 / 8
+
 
 class CapacityExceeded(NotSupported):
     """A call does not fit a chip's memories, or a number does not fit its format."""
@@ -93,10 +96,3 @@ def refuse_vanished(weights: FloatArray, vanished: IntArray, lead: tuple[int, ..
         p = np.ones(lead)
         p.flat[vanished] = np.minimum(weights, MINIMUM_WEIGHT - q.lsb)  # rounding can reach 2⁻⁸
         check_weight(p)
-
-
-def warn_once(logged: set[str], message: str | None) -> None:
-    """Log any `message` that is not yet among the `logged` ones, and add it to them."""
-    if message and message not in logged:
-        logged.add(message)
-        log.warning(message)

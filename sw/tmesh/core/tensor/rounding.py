@@ -11,7 +11,6 @@ from tmesh.core.tensor import operands, packing, results
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.joint import states as joint_states
 from tmesh.core.tensor.operands import MatrixOperand, Rule
-from tmesh.core.tensor.pairs import mark_weak
 from tmesh.support.errors import InvalidInput
 
 
@@ -31,10 +30,6 @@ class Rounding:
                 rounded = _round_operator(u.array.tobytes(), u.rule, self.q)
                 return u.flatten(rounded.reshape(*u.array.shape, 2))
         return self._round(u)
-
-    def round_gates(self, u: MatrixOperand, share: float) -> tuple[IntArray, int]:
-        """Return `round_operators`, and the number of gates that `pairs.mark_weak` marks."""
-        return self.round_operators(u), int(np.count_nonzero(mark_weak(u.array, share)))
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         """Return Hermitian matrices (m, 4, 4, 2). `keep` is the qubit of a partial trace."""

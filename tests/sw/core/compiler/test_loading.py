@@ -1,6 +1,6 @@
 """A short call on `model` uses the kernels that are loaded, and does not wait for the others."""
 
-import itertools
+from collections import Counter
 from unittest import mock
 
 import numpy as np
@@ -10,7 +10,6 @@ from tests.sw.core.tensor.test_tuned_matrices import COUNT, attempt, draw_states
 from tmesh import InvalidInput, density
 from tmesh.core.compiler import loading
 from tmesh.core.devices.software import open_golden, open_model
-from tmesh.core.tensor import host
 from tmesh.core.tensor.golden import fixed
 
 CALLS = "kron", "conjugate", "partial_trace", "evolve", "evolve_pairs", "purify"
@@ -20,7 +19,7 @@ CALLS = "kron", "conjugate", "partial_trace", "evolve", "evolve_pairs", "purify"
 def plain_steps(monkeypatch):
     """Forget all kernels, and return a spy on NumPy's commands."""
     monkeypatch.setattr(loading, "functions", {})
-    monkeypatch.setattr(host, "_short_pair_calls", itertools.count())
+    monkeypatch.setattr(loading, "_short_calls", Counter())
     monkeypatch.setattr(fixed, "execute", mock.Mock(wraps=fixed.execute))
     return fixed.execute
 
@@ -57,20 +56,22 @@ def test_a_short_call_uses_a_kernel_only_after_a_long_call_has_loaded_it(name, p
 
 def test_numpy_repeats_the_pairs_whose_careful_kernel_is_missing(plain_steps):
     model = open_model()
-    model.evolve_pairs(*draw_operands("evolve_pairs", COUNT))
+    u, states, pairs = draw_operands("evolve_pairs", COUNT)
+    model.evolve_pairs(u, states, pairs)
     loaded = set(loading.functions)
-    work = np.eye(4), density([[0, 0, 1]] * 2), [(0, 1)]
+    work = u, density([[0, 0, 1]] * 2), [(0, 1)]
     outcome = attempt(model, "evolve_pairs", *work)
     assert plain_steps.called
     assert set(loading.functions) == loaded
     assert outcome == attempt(open_golden(), "evolve_pairs", *work)
 
 
-def test_many_short_calls_on_pairs_load_their_kernel(plain_steps):
-    model, work = open_model(), draw_operands("evolve_pairs", 1)
-    for _ in range(host.FEW_PAIR_CALLS + 5):
-        model.evolve_pairs(*work)
-    assert plain_steps.call_count == host.FEW_PAIR_CALLS
+@pytest.mark.parametrize("name", CALLS)
+def test_a_loop_of_short_calls_loads_their_kernel(name, plain_steps):
+    model, work = open_model(), draw_operands(name, 1)
+    for _ in range(loading.FEW_CALLS + 5):
+        getattr(model, name)(*work)
+    assert plain_steps.call_count == loading.FEW_CALLS
 
 
 def test_an_operator_that_changes_in_place_is_checked_again():

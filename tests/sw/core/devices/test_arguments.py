@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 import tmesh
 from tests.sw import hostile
 from tests.sw.cores import open_named
+from tests.sw.float_core import open_float64
 from tmesh.core.devices import TensorEngine
-from tmesh.core.devices.software import open_float64
 from tmesh.core.tensor.golden.reference import SYMMETRIC
 
 LSB = 2.0**-16

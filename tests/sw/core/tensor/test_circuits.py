@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from tests.sw.cores import open_named
+from tests.sw.float_core import FloatMatrices
 from tmesh import InvalidInput, open_core
-from tmesh.core.tensor.floats import FloatMatrices
 
 from .test_pairs import CNOT, draw_gates
 from .test_tuned_matrices import COUNT, count_slow_rows, draw_states, draw_unitaries
@@ -80,7 +80,7 @@ def test_a_drifted_trace_does_not_change_a_result(device):
 
 
 def test_a_state_beyond_the_limit_is_accepted_after_the_remedy_that_its_error_names():
-    device, joint = open_core("model"), np.tile(START, (COUNT, 1, 1))
+    device, joint = open_core(tolerance=None), np.tile(START, (COUNT, 1, 1))
     gates = draw_unitaries(np.random.default_rng(0), COUNT)
     for _ in range(1000):
         joint = device.conjugate(gates, joint)

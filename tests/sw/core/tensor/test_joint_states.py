@@ -16,7 +16,7 @@ from tests.sw.core.tensor.joint_operands import (
     draw_hyperedges,
     draw_states,
 )
-from tmesh.core.devices.software import open_float64
+from tests.sw.float_core import open_float64
 from tmesh.core.tensor.golden import bounds
 
 with warnings.catch_warnings(action="ignore"):

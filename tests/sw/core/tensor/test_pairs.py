@@ -14,6 +14,7 @@ from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.packing import compress, expand
 from tmesh.core.tensor.tuned import pairs as tuned
+from tmesh.core.tensor.tuned import short_sweeps
 
 from .test_tuned_matrices import SWAP, draw_states, draw_unitaries, retarget
 
@@ -165,7 +166,7 @@ def test_a_weight_that_vanishes_in_a_late_repeat_names_its_pair(name):
             open_named(name).evolve_pairs(*work, repeats)
 
 
-def test_long_runs_on_pure_states_give_valid_states(caplog):
+def test_long_runs_on_pure_states_give_valid_states():
     rng, device, repeats = np.random.default_rng(0), open_model(), 100_000
     product, turns = np.kron(*draw_gates(rng, 2)), draw_gates(rng, 2)
     lossy = [0.3 * product, np.kron(*turns * [1, 0.7]), (np.eye(4) + SWAP) / 2]
@@ -173,15 +174,13 @@ def test_long_runs_on_pure_states_give_valid_states(caplog):
     pairs = np.arange(14).reshape(-1, 2)
     evolved = device.evolve_pairs(u, states, pairs, repeats)
     assert_valid(evolved)
-    [warning] = caplog.messages
-    assert "takes over 4096 steps" in warning
     assert device.saturations == 0
     assert np.abs(evolved[:4] - states[:4]).max() < 4 * LSB
     shrunk = device.evolve_pairs(product, states, pairs, 1000)
     assert np.linalg.norm(bloch(shrunk), axis=1).min() > 1 - 1000 * LSB
 
 
-def test_a_run_that_amplifies_rounding_gives_valid_states_and_a_warning(caplog):
+def test_a_run_that_amplifies_rounding_gives_valid_states_and_is_counted():
     """CNOT in both directions squares the length of |+⟩|+⟩ at each step, here in turned bases."""
     turns, device = draw_gates(np.random.default_rng(0), 100), open_model()
     bases = np.array([np.kron(turn, turn) for turn in turns]).repeat(2, axis=0)
@@ -191,42 +190,64 @@ def test_a_run_that_amplifies_rounding_gives_valid_states_and_a_warning(caplog):
         assert_valid(device.evolve_pairs(bases @ CNOT @ bases.conj().mT, states, pairs, 50))
     assert unit.run_pairs(*run.call_args.args)[2], "no weight vanished"
     assert device.saturations
-    assert "outside the Bloch ball" in caplog.text
 
 
 @pytest.mark.parametrize("kind", [open_golden, open_model])
-def test_a_state_that_ends_far_outside_the_ball_is_counted(kind, caplog):
+def test_a_state_that_ends_far_outside_the_ball_is_counted(kind):
     """The length of the second state multiplies that of the first, without any overflow."""
     device, states = kind(), density([[1, 0, 0], [1.004, 0, 0]])
     assert_valid(device.evolve_pairs(CNOT, states, [[0, 1]], 10))
     assert device.saturations == 1
-    assert "outside the Bloch ball" in caplog.text
 
 
 def build_swaps(*angles):
     return [np.cos(angle) * np.eye(4) - 1j * np.sin(angle) * SWAP for angle in angles]
 
 
-@pytest.mark.parametrize(
-    ("angles", "repeats", "warnings"),
-    [
-        ([0.002], 1, 1),
-        ([1e-6], 1, 1),
-        ([0.017], 9, 1),
-        ([0.5, 0.002], 600, 1),
-        ([0.5, 0.002], 9, 0),
-        ([0], 600, 0),
-    ],
-)
-def test_weak_steps_are_reported_once(angles, repeats, warnings, caplog):
-    device, pairs = open_model(), [[0, 1], [2, 3]]
-    for _ in range(2):
-        device.evolve_pairs(build_swaps(*angles), [UP, DOWN] * 2, pairs, repeats)
-    assert len(caplog.messages) == caplog.text.count("rounding may swallow") == warnings
-
-
 @pytest.mark.parametrize("angle", [0.019, 0.03, 0.3])
-def test_swaps_within_the_usable_range_follow_the_collision_model(angle, caplog):
+def test_swaps_follow_the_collision_model(angle):
     evolved = open_model().evolve_pairs(build_swaps(angle), [UP, DOWN], [[0, 1]], 4096)
     assert evolved[0, 1, 1] == pytest.approx((1 - np.cos(2 * angle) ** 4096) / 2, abs=4096 * LSB)
-    assert not caplog.messages
+
+
+#: For each pattern of zeros, a function that draws operators with it.
+PATTERNED = {
+    "swap": lambda rng, count: np.array(build_swaps(*rng.uniform(-3, 3, count))),
+    "exchange": lambda rng, count: (
+        np.exp(1j * rng.uniform(0, 6, (count, 4, 1))) * build_swaps(*rng.uniform(-3, 3, count))
+    ),
+    "dense": draw_unitaries,
+}
+
+
+@pytest.mark.slow_cases(features=["+avx512f"])
+@pytest.mark.parametrize("features", [None, "+avx512f"])
+@pytest.mark.parametrize("pattern", PATTERNED)
+def test_the_kernels_that_skip_zeros_give_the_golden_bits(pattern, features, monkeypatch):
+    if features:
+        retarget(monkeypatch, features)
+    rng = np.random.default_rng(0)
+    u, pairs = PATTERNED[pattern](rng, 90), draw_pairs(rng, 40, 90)
+    assert tuned.choose_pattern(u.reshape(-1, 16).view(float)) == pattern
+    for states in draw_states(rng, 40), [UP] * 20 + [DOWN] * 20:  # the second ones clip
+        for operators in u, u[0]:
+            work = operators, states, pairs, 12
+            np.testing.assert_equal(
+                *(core().evolve_pairs(*work) for core in (open_model, open_golden))
+            )
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_short_sweep_in_one_kernel_gives_the_golden_bits_or_gives_up(seed):
+    rng = np.random.default_rng(seed)
+    states, count = draw_states(rng, rng.integers(2, 50), length=0.99), rng.integers(1, 70)
+    u, pairs = draw_unitaries(rng, *[count] * (seed % 2)), draw_pairs(rng, len(states), count)
+    states[0], states[1] = UP, states[1] * 1.004
+    work = u * rng.uniform(0.3, 1), states, pairs, seed % 3 + 1
+    assert (
+        short_sweeps.run_sweeps(*work, 16).tobytes() == open_golden().evolve_pairs(*work).tobytes()
+    )
+    for factor in np.nan, 1.01, 0.01:
+        assert short_sweeps.run_sweeps(u * factor, *work[1:], 16) is None
+    states[-1] *= 1.1
+    assert short_sweeps.run_sweeps(*work, 16) is None

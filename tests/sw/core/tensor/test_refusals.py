@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from scipy import sparse
 
+from tests.sw.float_core import open_float64
 from tmesh import InvalidInput, TensorEngine, bloch, open_core
 from tmesh.core.devices.precompile import open_staged
-from tmesh.core.devices.software import open_float64
 
 RHO, JOINT, U = np.eye(2) / 2, np.eye(4) / 4, np.eye(4)
 

@@ -8,8 +8,9 @@ from scipy.special import entr
 
 import tmesh
 from tests.sw.cores import open_modelled
+from tests.sw.float_core import open_float64
 from tests.sw.modelled_board import ModelledBoard
-from tmesh.core.devices.software import open_float64, open_golden, open_model
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor.golden import bounds, sized_jacobi
 from tmesh_sim.operands import draw_structured, expand_bands, spectra
 from tmesh_sim.solver_batches import SLOW_BANDS

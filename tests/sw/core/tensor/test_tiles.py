@@ -10,9 +10,10 @@ import pytest
 import tmesh
 from tests.sw.core.tensor.joint_operands import CNOT, draw_gates, draw_hyperedges, draw_states
 from tests.sw.cores import open_modelled
+from tests.sw.float_core import open_float64
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.precompile import ModelledConnection
-from tmesh.core.devices.software import open_float64, open_golden, open_model
+from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.tuned import circuits
@@ -98,7 +99,7 @@ def test_the_kernel_clips_and_flags_like_the_golden_model():
     assert outcomes == {False, True}
 
 
-def test_a_state_that_grows_beyond_1_is_reported_or_refused(caplog):
+def test_a_state_that_grows_beyond_1_is_counted_or_refused():
     gates = [((1 + 0.9 * 2**-10) * np.eye(4), (0, 1))] * 2
     up = np.diag([1.0, 0])
     calls = [
@@ -109,7 +110,6 @@ def test_a_state_that_grows_beyond_1_is_reported_or_refused(caplog):
         assert_golden_bits(device, calls)
         assert device.saturations == 2
     assert_refused(open_modelled(SMALL), calls, "overflows")
-    assert "results may be wrong" in caplog.text
 
 
 def test_an_engine_names_the_hyperedge_that_vanishes_in_a_later_repeat():

@@ -1,10 +1,9 @@
-"""The kernels around a circuit give the bits, the refusals and the counts of plain NumPy."""
+"""The kernels around a circuit give the bits and the refusals of plain NumPy."""
 
 from unittest import mock
 
 import numpy as np
 import pytest
-from scipy.linalg import expm
 from scipy.stats import unitary_group
 
 import tmesh
@@ -76,36 +75,6 @@ def test_a_state_just_beyond_a_limit_is_refused_behind_good_ones(k, fault):
         x[2, -1, 0] += np.nan if fault == "nan" else 0.51j * LSB
     with pytest.raises(tmesh.InvalidInput, match=rf"x\[2\].*{fault}"):
         COMPILED.check_joint_states(read_states(x))
-
-
-def test_a_gate_is_weak_by_its_angle_whatever_its_phase_and_norm():
-    # Beside the identity, exp(iθ·Z⊗Z) has the share sin² θ of its squared norm.
-    turns = [expm(1j * angle * np.diag([1, -1, -1, 1])) for angle in (0, 1e-5, 0.099, 0.101)]
-    gates = [(factor * u, (0, 1)) for u in [*turns, CNOT] for factor in (1, 0.5j, 0)]
-    matrices = read_gates(gates, 2).matrices
-    rounded, weak = COMPILED.round_gates(matrices, 0.01)
-    assert weak == PLAIN.round_gates(matrices, 0.01)[1] == 4
-    assert np.array_equal(rounded, PLAIN.round_operators(matrices))
-
-
-def test_the_kernel_finds_each_weak_interaction_between_rotations():
-    rng = np.random.default_rng(0)
-    angles = [0, 2e-7, 1e-4, 0.09, 0.11, 0.7] * 50
-    rotations = unitary_group.rvs(2, 4 * len(angles), random_state=rng).reshape(-1, 4, 2, 2)
-    gates = [
-        (np.kron(a, b) @ expm(1j * angle * np.diag([1, -1, -1, 1])) @ np.kron(c, d), (0, 1))
-        for angle, (a, b, c, d) in zip(angles, rotations, strict=True)
-    ]
-    matrices = read_gates(gates, 2).matrices
-    assert COMPILED.round_gates(matrices, 0.01)[1] == PLAIN.round_gates(matrices, 0.01)[1] == 150
-
-
-@pytest.mark.parametrize("angle", [1e-7, np.arcsin(0.1)])
-def test_gates_at_a_limit_of_weakness_count_as_in_numpy(angle):
-    for phase in np.linspace(0, 1, 20):
-        u = np.diag(np.exp(1j * (phase + angle * np.array([1, -1, -1, 1]))))
-        matrices = read_gates([(CNOT, (0, 1)), (u, (0, 1))], 2).matrices
-        assert COMPILED.round_gates(matrices, 0.01)[1] == PLAIN.round_gates(matrices, 0.01)[1]
 
 
 @pytest.mark.parametrize(("k", "count"), [(2, 1), (3, 3), (4, 1), (5, 3), (6, 2)])

@@ -149,9 +149,14 @@ def test_drifted_states_take_one_pass_and_get_the_golden_bits():
     a[:9], b[:9], u[:9] = np.diag([1.002, -0.002]), np.diag([1, 0]), SWAP * (1 + 2**-11 * 1.5)
     a = a * (1 + rng.uniform(-0.7, 0.7, (COUNT, 1, 1)) * drift)
     joint = np.einsum("nij,nkl->nikjl", a, b).reshape(-1, 4, 4)
-    assert compare_call("evolve", u, a, b, weight=True, is_quick=True)[1]
-    for kappa in (1, 2):
-        compare_call("purify", a, kappa, is_quick=True)
+    assert compare_call("evolve", u, a, b, weight=True)[1]
+    assert compare_call("purify", a, 2)[1] == compare_call("purity", a)[1] == 9
+    # Only a row that saturates leaves the pass.
+    compare_call(
+        "evolve", *(np.tile(x[9:], (2, 1, 1)) for x in (u, a, b)), weight=True, is_quick=True
+    )
+    compare_call("purify", np.tile(a[9:], (2, 1, 1)), 2, is_quick=True)
+    compare_call("purify", a, 1, is_quick=True)
     for x in (a, joint):
         compare_call("entropy", x, is_quick=True)
         compare_call("entropy", x, diagonal=True, is_quick=True)
@@ -336,10 +341,23 @@ def test_the_loops_for_other_processors_give_the_golden_bits(features, monkeypat
         assert compare(DEFAULT_ENGINE, lambda device, code=opcode: device.run_command(code, u, x))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "test",
+    [
+        test_valid_matrices_take_one_pass_and_get_the_golden_bits,
+        test_drifted_states_take_one_pass_and_get_the_golden_bits,
+    ],
+)
+def test_the_passes_keep_their_bits_with_eight_lanes(test, monkeypatch):
+    retarget(monkeypatch, "+avx512f")
+    test()
+
+
 @pytest.mark.parametrize("rows", [0, 1, 3, 5, tracing.BLOCK, tracing.BLOCK + 1])
 def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
     a, y = np.full((rows, 8), np.nan), np.full((rows + 8, 32), 7.0)
-    assert matrices._kron(256.0, a, a, y[:rows], np.empty((rows, 1), int)) == rows
+    assert matrices.kron(256.0, a, a, y[:rows], np.zeros((rows, 1), int)) == rows
     assert np.all(y[rows:] == 7)
 
 

@@ -13,6 +13,7 @@ import pytest
 from tests.sw.fusion.transactions.oracle import check_ruling
 from tests.sw.fusion.transactions.test_promises import SEED, draw_beliefs
 from tmesh import open_core
+from tmesh.core.compiler.loading import FEW_CALLS
 from tmesh.core.devices.software import open_golden
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.stages import VERDICTS, run_batch
@@ -97,7 +98,8 @@ def test_equal_rows_all_pass_through_the_core():
 
 def test_the_memory_does_not_grow_with_the_pairs():
     beliefs = draw_batch(4, 1000)
-    judge(beliefs[:1])  # the compiler's memory does not count
+    for _ in range(FEW_CALLS + 1):  # the compiler's memory does not count
+        judge(beliefs[:1])
     tracemalloc.start()
     try:
         judge(beliefs)
@@ -142,7 +144,7 @@ asyncio.run(compile_fusion(SectionRules()))
 loaded = set(loading.functions)
 with mock.patch.object(fixed, "execute", side_effect=AssertionError("NumPy took a step")):
     for transactions in 1, 3, 17, 1024:
-        for witnesses in 1, 3, 4, 43:
+        for witnesses in 1, 2, 3, 4, 43:
             judge(draw_batch(transactions, witnesses))
 assert set(loading.functions) == loaded
 """

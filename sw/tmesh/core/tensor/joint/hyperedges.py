@@ -33,9 +33,11 @@ def check_hyperedges(value: object, states: int) -> IntArray:
             f"hyperedges must have shape (m, k) with k from 2 to {MAX_QUBITS}, not {rows.shape}"
         )
     ordered = np.sort(rows, axis=1)
-    for row in np.flatnonzero((ordered[:, 0] < 0) | (ordered[:, -1] >= states))[:1]:
+    if (is_outside := rows.view(np.uint64) >= states).any():
+        row = np.argwhere(is_outside)[0, 0]
         checks.numbered(f"hyperedges[{row}]", rows[row], states, "states")
-    for row, place in np.argwhere(ordered[:, 1:] == ordered[:, :-1])[:1]:
+    if (is_twice := ordered[:, 1:] == ordered[:, :-1]).any():
+        row, place = np.argwhere(is_twice)[0]
         raise InvalidInput(f"hyperedges[{row}] names the state {ordered[row, place]} twice")
     return rows
 

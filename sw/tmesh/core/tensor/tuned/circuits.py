@@ -14,7 +14,7 @@ import numpy as np
 from llvmlite import ir
 
 from tmesh.core.compiler.emitting import FLOAT, INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB
+from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, emit_pass
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.joint import Gates
 from tmesh.core.tensor.joint.states import MAX_QUBITS
@@ -67,7 +67,7 @@ def _run_circuit(code: Routine, *symbols: Symbol) -> Symbol:
             u = tiles.select_row(operators, gate * 32)
             description = block.describe_tiles(circuit, gate)
             operands = u, block.numbers, description
-            flags[0] += tiles.emit_pass(code, tiles.mix_tiles, block.size >> 4, *operands)
+            flags[0] += emit_pass(code, tiles.mix_tiles, block.size >> 4, *operands)
         block.store(numbers.skip(start), filled, addresses)
     return flags[0]
 

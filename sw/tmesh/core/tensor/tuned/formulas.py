@@ -60,6 +60,11 @@ def build_qubit(top: Real, bottom: Real, re: Real, im: Real) -> Matrix:
     return [[ComplexLanes(top), across], [conjugate_number(across), ComplexLanes(bottom)]]
 
 
+def get_packed_entry(parts: dict[tuple[int, int, int], Real], i: int, j: int) -> ComplexLanes:
+    """Return an entry from `parts` by row, column and part. A missing one is zero."""
+    return ComplexLanes(parts.get((i, j, 0), ZERO), parts.get((i, j, 1), ZERO))
+
+
 def list_parts(x: Matrix) -> list[Real]:
     """List the parts of `x` in the order of `read_matrix`."""
     return [part for row in x for entry in row for part in entry]
@@ -126,9 +131,34 @@ def dot(a: Sequence[ComplexLanes], b: Sequence[ComplexLanes]) -> ComplexLanes:
     return ComplexLanes(re, im)
 
 
+def multiply_row(row: Sequence[ComplexLanes], x: Matrix) -> list[ComplexLanes]:
+    """Return the product of a `row` and X, unrounded."""
+    return [dot(row, column) for column in zip(*x, strict=True)]
+
+
 def matmul(a: Matrix, b: Matrix) -> Matrix:
     """Return A B, unrounded."""
-    return build_matrix(len(a), lambda i, j: dot(a[i], [row[j] for row in b]))
+    return [multiply_row(row, b) for row in a]
+
+
+def multiply_traced(t: Sequence[ComplexLanes], u: Matrix, i: int) -> list[ComplexLanes]:
+    """Return the row `i` of T U† from that of T, with only the entries of `partial_traces`."""
+    return [
+        dot(t, [*map(conjugate_number, row)]) if j in (i, i | 1, i | 2) else ComplexLanes(ZERO)
+        for j, row in enumerate(u)
+    ]
+
+
+def symmetrise(x: Matrix, factor: Real) -> Matrix:
+    """Return (X + X†)/2, times a `factor`."""
+
+    def average(i: int, j: int) -> ComplexLanes:
+        if i == j:
+            return ComplexLanes(x[i][i].re * factor)
+        sums = x[i][j].re + x[j][i].re, x[i][j].im - x[j][i].im
+        return ComplexLanes(*(part * (factor / 2) for part in sums))
+
+    return build_matrix(len(x), average)
 
 
 def kron(a: Matrix, b: Matrix) -> Matrix:
@@ -165,7 +195,7 @@ def operator_mac(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
     rows, flags = [], []
     for row in u:
         end_stage(x[0][0].re)  # one row of T fits the processor's registers
-        t, flag = narrow([[dot(row, column) for column in zip(*x, strict=True)]], one, SLACK)
+        t, flag = narrow([multiply_row(row, x)], one, SLACK)
         rows.append([dot(t[0], [*map(conjugate_number, other)]) for other in u])
         flags.append(flag)
     return mirror(rows), functools.reduce(np.bitwise_or, flags)
@@ -231,9 +261,8 @@ def evolve_unclipped(
     k, y = mirror(map_parts(round_small, mirror(kron(scale(a, 2 / one), b)))), []
     for i, row in enumerate(u):
         end_stage(doubt)
-        [t] = map_parts(round_small, [[dot(row, column) for column in zip(*k, strict=True)]])
-        traced = [other if j in (i, i | 1, i | 2) else None for j, other in enumerate(u)]
-        y.append([dot(t, [*map(conjugate_number, v)]) if v else ComplexLanes(ZERO) for v in traced])
+        [t] = map_parts(round_small, [multiply_row(row, k)])
+        y.append(multiply_traced(t, u, i))
     result = normalise(partial_traces(y), one)
     return result.states, doubt | result.saturated | result.vanished
 
@@ -243,6 +272,17 @@ def _square_column(state: Matrix) -> Real:
     (top, across), (_, bottom) = state
     diagonal = np.maximum(top.re * top.re, bottom.re * bottom.re)
     return add_products(zip(across, across, strict=True), diagonal)
+
+
+def square_unclipped(a: Matrix, one: Real) -> tuple[Matrix, Real]:
+    """Return the unrounded ρ² of `square` for a valid state, and whether that is in doubt.
+
+    The core doubles one factor. A 1 on its diagonal then clips by a step, and sets no flag.
+    """
+    (top, across), (_, bottom) = a
+    upper, lower = [np.minimum(entry.re + entry.re, 2 * one - 1) for entry in (top, bottom)]
+    k = build_qubit(upper, lower, across.re + across.re, across.im + across.im)
+    return mirror(matmul(k, dagger(scale(a, 1 / one)))), np.maximum(top.re, bottom.re) > one
 
 
 def square(a: Matrix, one: Real) -> NormalisedLanes:

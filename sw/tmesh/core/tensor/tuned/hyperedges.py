@@ -11,7 +11,7 @@ import numpy as np
 
 from tmesh.core.compiler.emitting import INT64, EmittedKernel, Routine, Symbol
 from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, ROWS_PER_JOB, BatchRow, Real
+from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.fixed import SLACK
 from tmesh.core.tensor.golden.joint import Gates, Pair
@@ -107,15 +107,15 @@ def _step_groups(code: Routine, *symbols: Symbol) -> None:
             for joins in code.switch(code.minimum(step[_STRIDE], 1), 2):
                 if joins:
                     new = qubits + step[_NEW_AXIS] * _QUBIT
-                    flags[0] |= tiles.emit_pass(code, tiles.join_tiles, *work, step[_STRIDE], new)
+                    flags[0] |= emit_pass(code, tiles.join_tiles, *work, step[_STRIDE], new)
                 else:
-                    flags[0] |= tiles.emit_pass(code, tiles.mix_tiles, *work)
+                    flags[0] |= emit_pass(code, tiles.mix_tiles, *work)
 
         with code.loop(0, members) as member:
             axis = kept[member]
             source = terms, lines.skip(axis * terms), one << axis * 2 + LANE_BITS
             target = qubits + axis * _QUBIT
-            counts = tiles.emit_pass(code, _reduce_state, GROUP, memory, *source, target)
+            counts = emit_pass(code, _reduce_state, GROUP, memory, *source, target)
             code.return_if(code.minimum(counts >> COUNT_BITS, 1) * (order[turn] + 1))
             flags[0] |= counts
         with code.loop(0, members) as member, code.loop(0, GROUP) as lane:

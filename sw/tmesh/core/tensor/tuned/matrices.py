@@ -1,15 +1,16 @@
-"""`kron`, `conjugate`, `partial_trace` and `evolve` for floating-point matrices, each in one pass.
+"""The calls on one or two qubits for floating-point matrices, each in one pass.
 
 A pass screens the operands as in `tmesh.core.tensor.tuned.screening`, computes, and converts the
-results. Each function also returns the number of rows that saturated.
+results. `tmesh.core.tensor.passes` explains its marks and counts.
 """
+
+import functools
 
 import numpy as np
 
-from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
-from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.compiler.tracing import BatchRow, Real, RowKernel, for_each_row
 from tmesh.core.tensor.golden.fixed import SLACK
-from tmesh.core.tensor.operands import MatrixOperand
+from tmesh.core.tensor.results import BOUNDED_WEIGHT
 from tmesh.core.tensor.tuned import formulas, screening
 from tmesh.core.tensor.tuned.formulas import (
     ComplexLanes,
@@ -19,77 +20,52 @@ from tmesh.core.tensor.tuned.formulas import (
     narrow,
     scale,
 )
-from tmesh.core.tensor.tuned.screening import convert_steps, mark_row, run_pass
-
-
-def kron(a: MatrixOperand, b: MatrixOperand) -> tuple[ComplexArray, int]:
-    """Return the products a ⊗ b."""
-    y = np.empty((a.rows, 4, 4), dtype=np.complex128)
-    doubted, saturated = run_pass(_kron, [1 / a.q.lsb], [a, b], [y], flags=2)
-    screening.check_products(a, b, doubted)
-    return y, len(saturated)
-
-
-def conjugate(u: MatrixOperand, x: MatrixOperand) -> tuple[ComplexArray, int]:
-    """Return the matrices U X U†."""
-    y = np.empty((x.rows, 4, 4), dtype=np.complex128)
-    [saturated] = run_pass(_conjugate, [1 / x.q.lsb], [u, x], [y], flags=1)
-    return y, len(saturated)
-
-
-def partial_trace(x: MatrixOperand, keep: int) -> tuple[ComplexArray, int]:
-    """Return the reduced matrices of the qubit `keep`."""
-    y = np.empty((x.rows, 2, 2), dtype=np.complex128)
-    [saturated] = run_pass(_partial_trace, [1 / x.q.lsb, float(keep)], [x], [y], flags=1)
-    return y, len(saturated)
-
-
-def evolve(
-    u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
-) -> tuple[ComplexArray, ComplexArray, FloatArray, int, IntArray]:
-    """Return both new states and the weights. The last result lists the rows that vanished."""
-    # The allocator would hand two separate blocks back to the system, and fault them in each time.
-    (first, second), p = np.empty((2, u.rows, 2, 2), dtype=np.complex128), np.empty(u.rows)
-    *marked, saturated, vanished = run_pass(
-        _evolve, [1 / u.q.lsb], [u, a, b], [first, second, p], flags=4
-    )
-    for states, rows in zip((first, second), marked, strict=True):
-        screening.correct_states(states, rows, u.q)
-    return first, second, p, len(saturated), vanished
+from tmesh.core.tensor.tuned.screening import convert_steps, mark_row
 
 
 @for_each_row
-def _kron(one: Real, a_row: BatchRow, b_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
-    (a, b), doubts = screening.read_factors([a_row, b_row], one)
+def kron(one: Real, a_row: BatchRow, b_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
+    """Write a ⊗ b."""
+    y_row.prefetch(32)
+    (a, b), (a_doubt, b_doubt, doubt) = screening.read_factors([a_row, b_row], one)
+    is_suspect = _is_rounded(a_row, 2, one) | _is_rounded(b_row, 2, one)
     y, saturated = narrow(formulas.kron(scale(a, 1 / one), b), one)
     y_row.write(list_parts(convert_steps(y, one)))
-    return mark_row(marks, *doubts, saturated)
+    return mark_row(marks, a_doubt | b_doubt | doubt | saturated), is_suspect
 
 
 @for_each_row
-def _conjugate(
+def conjugate(
     one: Real, u_row: BatchRow, x_row: BatchRow, y_row: BatchRow, marks: BatchRow
 ) -> Real:
+    """Write U X U†."""
+    for row in u_row, x_row, y_row:
+        row.prefetch(32)
     u, u_doubt = screening.read_operator(u_row, one)
     x, x_doubt = screening.read_hermitian(x_row, 4, one)
+    is_suspect = _is_rounded(x_row, 4, one)
     y, saturated = formulas.conjugate(u, x, one)
     y_row.write(list_parts(convert_steps(y, one)))
-    return mark_row(marks, u_doubt, x_doubt, saturated)
+    return mark_row(marks, u_doubt | x_doubt | saturated), is_suspect
+
+
+@functools.cache
+def build_partial_trace(keep: int) -> RowKernel:
+    """Return the pass that writes the reduced matrix of the qubit `keep`."""
+
+    def reduce_row(one: Real, x_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
+        x_row.prefetch(32)
+        x, doubt = screening.read_small_hermitian(x_row, one)
+        is_suspect = _is_rounded(x_row, 4, one)
+        y_row.write(list_parts(convert_steps(formulas.partial_traces(x)[keep], one)))
+        return mark_row(marks, doubt), is_suspect
+
+    reduce_row.__name__ += f"_{keep}"
+    return RowKernel(reduce_row, is_light=True)
 
 
 @for_each_row
-def _partial_trace(
-    one: Real, keep: Real, x_row: BatchRow, y_row: BatchRow, marks: BatchRow
-) -> Real:
-    x, y, doubt = screening.read_reducible(x_row, keep, one)
-    y_row.write(list_parts(convert_steps(y, one)))
-    # The core computes both reduced matrices, and flags an overflow of either.
-    _, saturated = narrow(formulas.block_diagonal(*formulas.partial_traces(x)), one)
-    return mark_row(marks, doubt, saturated)
-
-
-@for_each_row
-def _evolve(
+def evolve(
     one: Real,
     u_row: BatchRow,
     a_row: BatchRow,
@@ -99,19 +75,55 @@ def _evolve(
     weight: BatchRow,
     marks: BatchRow,
 ) -> Real:
+    """Write both states after a step, and its weight."""
     u, u_doubt = screening.read_operator(u_row, one)
     (a, a_doubt), (b, b_doubt) = (screening.read_state(row, 2, one) for row in (a_row, b_row))
+    is_suspect = _is_rounded(a_row, 2, one) | _is_rounded(b_row, 2, one)
     # With valid operands, K can exceed its format only on its diagonal. It thus stays Hermitian.
     k = [list(row) for row in map_parts(np.rint, formulas.kron(scale(a, 2 / one), b))]
     [diagonal], k_flag = narrow([[ComplexLanes(k[i][i].re) for i in range(4)]], one, SLACK)
     for i in range(4):
         k[i][i] = diagonal[i]
+    doubt = u_doubt | a_doubt | b_doubt | k_flag
     y, t_flag = formulas.operator_mac(u, mirror(k), one)
     result = formulas.normalise(formulas.partial_traces(y), one)
-    are_long = [
-        screening.write_state(row, state, one)
-        for row, state in zip((first, second), result.states, strict=True)
-    ]
+    is_a_long = screening.write_state(first, result.states[0], one)
+    is_b_long = screening.write_state(second, result.states[1], one)
     weight.write([result.weight * (1 / one)])
-    saturated = result.saturated | k_flag | t_flag
-    return mark_row(marks, u_doubt, a_doubt, b_doubt, *are_long, saturated, result.vanished)
+    doubt = doubt | t_flag | result.saturated | result.vanished
+    is_suspect = is_suspect | (result.weight < BOUNDED_WEIGHT * one)
+    return mark_row(marks, doubt, is_a_long | is_b_long), is_suspect
+
+
+@functools.cache
+def build_purifier(kappa: int) -> RowKernel:
+    """Return the pass that writes ρ^κ/Tr ρ^κ."""
+
+    def purify_row(one: Real, a_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
+        a, doubt = screening.read_state(a_row, 2, one)
+        is_suspect = _is_rounded(a_row, 2, one)
+        for _ in range(kappa.bit_length() - 1):
+            y, is_beyond = formulas.square_unclipped(a, one)
+            doubt = doubt | is_beyond
+            result = formulas.normalise([y], one)
+            a, doubt = result.states[0], doubt | result.saturated
+        return mark_row(marks, doubt, screening.write_state(y_row, a, one)), is_suspect
+
+    purify_row.__name__ += f"_{kappa}"
+    return RowKernel(purify_row, is_light=True)
+
+
+@functools.partial(RowKernel, is_light=True)
+def purity(one: Real, a_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
+    """Write Tr ρ²."""
+    a, doubt = screening.read_state(a_row, 2, one)
+    y, is_beyond = formulas.square_unclipped(a, one)
+    weight = np.rint((y[0][0].re + y[1][1].re) * 0.5)
+    y_row.write([formulas.clip(weight * (1 / one), 0.5, 1)])
+    return mark_row(marks, doubt | is_beyond)
+
+
+def _is_rounded(row: BatchRow, n: int, one: Real) -> Real:
+    """Tell whether an n×n matrix starts with a multiple of an LSB, as each result does."""
+    first = row.read(2 * n * n)[0] * one
+    return abs(first - np.rint(first)) <= 0

@@ -1,9 +1,11 @@
 """The steps of `tmesh.core.tensor.pairs`, with independent pairs in the lanes of a vector.
 
 A quick formula leaves out the clipping that almost no valid step needs. If it doubts a step, a
-careful formula repeats that stretch of the work, and counts the flags.
+careful formula repeats that stretch of the work, and counts the flags. Both skip the products with
+the zeros of U, if its *pattern* is a common one.
 """
 
+import functools
 from collections.abc import Sequence
 from typing import Any
 
@@ -11,33 +13,69 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, BatchRow, Real, for_each_row, until_true
-from tmesh.core.numeric import IntArray
+from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, BatchRow, Real, RowKernel
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.tuned import formulas
-from tmesh.core.tensor.tuned.formulas import Matrix, read_matrix
+from tmesh.core.tensor.tuned.formulas import ZERO, ComplexLanes, Matrix, read_matrix
 from tmesh.core.tensor.tuned.levels import PairSchedule, plan_schedule
 
 #: The steps of a stretch, roughly. Ctrl-C can end a long run between two stretches.
 STEPS_PER_CALL = 1 << 18
+
+_EXCHANGE = np.array([[1, 0, 0, 0], [0, 1, 1, 0], [0, 1, 1, 0], [0, 0, 0, 1]], bool)
+_SWAP = np.eye(4, dtype=bool)[[0, 2, 1, 3]]
+
+#: The parts (32,) that an operator may have: in cos η · I + i sin η · SWAP, in any gate that keeps
+#: the number of excitations, and in all others. Each pattern has its own kernels.
+PATTERNS = {
+    "swap": np.stack([np.eye(4, dtype=bool), _SWAP], axis=-1).ravel(),
+    "exchange": np.stack([_EXCHANGE, _EXCHANGE], axis=-1).ravel(),
+    "dense": np.ones(32, bool),
+}
 
 
 def run_pairs(
     operators: IntArray, states: IntArray, pairs: IntArray, repeats: int, f: int
 ) -> tuple[IntArray, int, int]:
     """Do the work of `tmesh.core.tensor.pairs.run_pairs`."""
-    schedule, lines = plan_schedule(pairs, len(states)), operators.reshape(-1, 8)
+    schedule = plan_schedule(pairs, len(states))
+    parts = np.multiply(operators.reshape(-1, 32), 2.0**-f, dtype=np.float64)
     rows = allocate_aligned(states.shape, np.float64)
     rows[:] = states
-    if len(operators) == 1:
-        u = operators.reshape(32) * 2.0**-f
-    else:
-        u = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
-        slots = operators.reshape(-1, 32).take(schedule.rows.reshape(-1, GROUP), axis=0)
-        np.multiply(slots.swapaxes(1, 2), 2.0**-f, out=u)
-    gain = float(np.einsum("ij,ij->i", lines, lines).max()) * 4.0**-f
-    kernels = _step_quickly, _step_carefully
+    u = parts[0] if len(parts) == 1 else group_operators(parts, schedule)
+    lines = parts.reshape(-1, 8)
+    gain = float(np.einsum("ij,ij->i", lines, lines).max())
+    kernels = _build_kernels(choose_pattern(parts))
     counts = repeat_steps(kernels, (2.0**f, gain, u), rows, schedule, repeats)
     return rows.astype(np.int64), *counts
+
+
+def choose_pattern(parts: FloatArray) -> str:
+    """Return the first of the `PATTERNS` that all operators (m, 32) have."""
+    return _find_pattern(parts.any(axis=0).tobytes())
+
+
+@functools.lru_cache
+def _find_pattern(used: bytes) -> str:
+    is_used = np.frombuffer(used, bool)
+    return next(name for name, pattern in PATTERNS.items() if pattern[is_used].all())
+
+
+def group_operators(parts: FloatArray, schedule: PairSchedule) -> FloatArray:
+    """Return each pair's operator (m, 32) in the groups of a `BatchRow`."""
+    groups = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
+    groups[...] = parts.take(schedule.rows.reshape(-1, GROUP), axis=0).mT
+    return groups
+
+
+def read_operator(row: BatchRow, pattern: str) -> Matrix:
+    """Read U, with `ZERO` for each part that its `pattern` lacks."""
+    u, is_used = read_matrix(row, 4), PATTERNS[pattern].reshape(4, 4, 2)
+
+    def get_entry(i: int, j: int) -> ComplexLanes:
+        return ComplexLanes(*(u[i][j][part] if is_used[i, j, part] else ZERO for part in (0, 1)))
+
+    return formulas.build_matrix(4, get_entry)
 
 
 def repeat_steps(
@@ -80,14 +118,17 @@ def evolve_carefully(one: Real, u: Matrix, rows: Sequence[BatchRow]) -> tuple[Re
     return result.saturated, result.vanished
 
 
-@until_true
-def _step_quickly(one: Real, gain: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
-    return evolve_quickly(one, gain, read_matrix(u, 4), [*map(states.select, ends)])
+@functools.cache
+def _build_kernels(pattern: str) -> tuple[RowKernel, RowKernel]:
+    def step_quickly(one: Real, gain: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
+        return evolve_quickly(one, gain, read_operator(u, pattern), [*map(states.select, ends)])
 
+    def step_carefully(one: Real, _: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
+        return evolve_carefully(one, read_operator(u, pattern), [*map(states.select, ends)])
 
-@for_each_row
-def _step_carefully(one: Real, _: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
-    return evolve_carefully(one, read_matrix(u, 4), [*map(states.select, ends)])
+    for formula in step_quickly, step_carefully:
+        formula.__name__ += f"_{pattern}"
+    return RowKernel(step_quickly, halts=True), RowKernel(step_carefully)
 
 
 def _write_states(rows: Sequence[BatchRow], states: Sequence[Matrix]) -> None:

@@ -10,19 +10,12 @@ from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.operands import MatrixOperand, Rule
-from tmesh.core.tensor.pairs import NOISE, REALIGNED, mark_weak
 from tmesh.core.tensor.rounding import Rounding
 from tmesh.core.tensor.tuned import joint_states, screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
     Matrix,
-    add_squares,
     block_diagonal,
-    build_matrix,
-    dagger,
     list_parts,
-    matmul,
-    mirror,
-    read_matrix,
     read_triangle,
     scale,
 )
@@ -36,14 +29,6 @@ class CompiledRounding(Rounding):
         if u.is_shared:
             return super().round_operators(u)
         return self._fill(_operators, [u], (4, 4, 2))
-
-    def round_gates(self, u: MatrixOperand, share: float) -> tuple[IntArray, int]:
-        rounded = np.empty((u.rows, 4, 4, 2), dtype=np.int64)
-        numbers = [1 / self.q.lsb, share + screening.MARGIN]
-        [near] = run_pass(_gates, numbers, [u], [rounded], flags=1)
-        # The kernel's sums differ between processors, so NumPy has the last word.
-        weak_gates = np.count_nonzero(mark_weak(u.array[near], share)) if len(near) else 0
-        return rounded, int(weak_gates)
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         if keep is None:
@@ -110,22 +95,6 @@ class LoadedRounding(Rounding):
 def _operators(one: Real, u: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
     operator, doubt = screening.read_operator(u, one)
     return _write_matrix(rounded, marks, scale(operator, one), doubt)
-
-
-@for_each_row
-def _gates(one: Real, share: Real, u: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    operator, doubt = screening.read_operator(u, one)
-    given = read_matrix(u, 4)
-    square = add_squares(list_parts(given))
-    trace = [sum(given[i][i][part] for i in range(4)) for part in (0, 1)]
-    is_near_identity = square - add_squares(trace) * 0.25 <= share * square
-    realigned = build_matrix(4, lambda i, j: given[REALIGNED[i, j] // 4][REALIGNED[i, j] % 4])
-    gram = mirror(matmul(realigned, dagger(realigned)))
-    total = square * square
-    rest = (total - add_squares(list_parts(gram))) * 0.5
-    is_near_product = (rest > NOISE / 2 * total) & (rest <= share * total)
-    is_near = is_near_identity | is_near_product
-    return _write_matrix(rounded, marks, scale(operator, one), doubt, is_near)
 
 
 @for_each_row

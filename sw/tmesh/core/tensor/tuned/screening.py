@@ -19,9 +19,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.compiler.helpers import to_plain
-from tmesh.core.compiler.tracing import BatchRow, Real
+from tmesh.core.compiler.tracing import BatchRow, Real, branch_if_any, choose_if_any
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor import results
+from tmesh.core.tensor.commands import PACKED
 from tmesh.core.tensor.operands import (
     OPERATOR_DRIFT,
     STATE_DRIFT,
@@ -39,12 +40,14 @@ from tmesh.core.tensor.tuned.formulas import (
     clip,
     dagger,
     dot,
+    get_packed_entry,
     map_parts,
     matmul,
     mirror,
     partial_traces,
     read_matrix,
     scale,
+    symmetrise,
 )
 
 #: The share of a limit that a check leaves for the rounding errors of float64.
@@ -66,7 +69,7 @@ def run_pass(
     `flags`. Returns the rows that have each of these. `arrays` must be contiguous, and have the
     rows of the batch.
     """
-    marks = np.empty((len(arrays[0]), 1), dtype=np.int64)
+    marks = np.zeros((len(arrays[0]), 1), dtype=np.int64)
     if not kernel(*numbers, *map(_tabulate_operand, operands), *map(_tabulate, arrays), marks):
         return [_NO_ROWS] * flags
     rows = np.flatnonzero(marks != 0)
@@ -103,10 +106,14 @@ def _tabulate(array: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 
 def mark_row(marks: BatchRow, *flags: Real) -> Real:
-    """Write `flags` as a bitmask, and return whether any is set."""
-    mask = add_products((flag, 2.0**bit) for bit, flag in enumerate(flags))
-    marks.write([mask])
-    return mask > 0
+    """Write `flags` as a bitmask into `marks` that start as zeros. Return whether any is set."""
+    is_marked = functools.reduce(operator.or_, flags)
+
+    def write_mask() -> Real:
+        marks.write([add_products((flag, 2.0**bit) for bit, flag in enumerate(flags))])
+        return is_marked
+
+    return branch_if_any(is_marked, write_mask, lambda: None)
 
 
 # Each of these returns a rounded operand, and whether it is doubtful.
@@ -129,9 +136,28 @@ def read_hermitian(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
     """Screen X for `operands.check_hermitian`."""
     mean, is_hermitian = _symmetrise(read_matrix(row, n), one)
     x = mirror(map_parts(np.rint, mean))
-    limit = 2 * one * (1 - MARGIN)
-    is_inside = _is_positive(x, limit) & _is_positive(map_parts(operator.neg, x), limit)
-    return x, ~(is_hermitian & is_inside)
+    return x, ~(is_hermitian & _is_inside(x, 2 * one * (1 - MARGIN)))
+
+
+def read_small_hermitian(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
+    """Screen a 4×4 X for `operands.check_reducible`, sooner than `read_reducible` does.
+
+    The Frobenius norm of either reduction is at most √2 times that of X, and bounds all entries.
+    So it accepts each density matrix. A larger X gets the full screen, and must not saturate.
+    """
+    given = read_matrix(row, 4)
+    mean, is_hermitian = _symmetrise(given, one)
+    upper = [part for i, j in itertools.combinations(range(4), 2) for part in given[i][j]]
+    square = add_squares(given[i][i].re for i in range(4)) + 2 * add_squares(upper)
+    is_large = ~(square < 2 - 16 / one)  # with room for the rounding
+
+    def screen_fully() -> Real:
+        x, limit = mirror(map_parts(np.rint, symmetrise(given, one))), 2 * one - 1
+        first, second = partial_traces(x)
+        return ~(_is_inside(x, limit) & _is_inside(first, limit) & _is_inside(second, limit))
+
+    doubt = ~is_hermitian | branch_if_any(is_large, screen_fully, lambda: None)
+    return mirror(map_parts(np.rint, mean)), doubt
 
 
 def read_reducible(row: BatchRow, keep: Real, one: Real) -> tuple[Matrix, Matrix, Real]:
@@ -147,8 +173,16 @@ def read_state(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
     mean, is_hermitian = _symmetrise(read_matrix(row, n), one)
     diagonal, limit = [mean[i][i].re for i in range(n)], np.maximum(one * STATE_DRIFT, TOLERANCE)
     miss = abs(sum(map(np.rint, diagonal), -one))
-    trace = functools.reduce(operator.add, diagonal)
-    rho = mirror(_round(mean, one / ((miss > TOLERANCE) * (trace - one) + one)))
+    parts, has_drifted = [mean[i][j][part] for i, j, part in PACKED[n]], miss > TOLERANCE
+
+    def normalise() -> list[Real]:
+        trace = functools.reduce(operator.add, diagonal)
+        gain = one / (has_drifted * (trace - one) + one)
+        return [np.rint(part * gain) for part in parts]
+
+    rounded = choose_if_any(has_drifted, normalise, lambda: [*map(np.rint, parts)])
+    packed = dict(zip(PACKED[n], rounded, strict=True))
+    rho = mirror(build_matrix(n, functools.partial(get_packed_entry, packed)))
     return rho, ~(is_hermitian & (miss <= limit) & _is_positive(rho, limit * (1 - MARGIN)))
 
 
@@ -178,18 +212,12 @@ def _round(x: Matrix, factor: Real) -> Matrix:
 
 def _symmetrise(x: Matrix, one: Real) -> tuple[Matrix, Real]:
     """Return (X + X†)/2 in unrounded steps, and whether X is clearly within ½ LSB of X†."""
-
-    def average(i: int, j: int) -> ComplexLanes:
-        if i == j:
-            return ComplexLanes(x[i][i].re * one)
-        sums = x[i][j].re + x[j][i].re, x[i][j].im - x[j][i].im
-        return ComplexLanes(*(part * (one / 2) for part in sums))
-
-    n, limit = len(x), (1 - MARGIN) / (4 * one * one)
-    bounds = [abs(x[i][i].im) <= 0.25 / one for i in range(n)]
-    for i, j in itertools.combinations(range(n), 2):
-        bounds.append(add_squares([x[i][j].re - x[j][i].re, x[i][j].im + x[j][i].im]) < limit)
-    return build_matrix(n, average), functools.reduce(operator.and_, bounds)
+    skews = [add_squares(x[i][i].im for i in range(len(x))) * 4]
+    for i in range(len(x) - 1):
+        pairs = [(x[i][j], x[j][i]) for j in range(i + 1, len(x))]
+        skews.append(add_squares(part for a, b in pairs for part in (a.re - b.re, a.im + b.im)))
+    is_hermitian = functools.reduce(operator.add, skews) < (1 - MARGIN) / (4 * one * one)
+    return symmetrise(x, one), is_hermitian
 
 
 def _square_norm(x: Matrix) -> Real:
@@ -202,6 +230,11 @@ def _square_norm(x: Matrix) -> Real:
 def _has_norm_below(x: Matrix, limit: Real) -> Real:
     """Tell whether ‖X‖₂ is clearly below `limit`."""
     return _is_positive(map_parts(operator.neg, matmul(dagger(x), x)), limit * limit * (1 - MARGIN))
+
+
+def _is_inside(x: Matrix, limit: Real) -> Real:
+    """Tell whether all eigenvalues of the Hermitian X lie between −`limit` and `limit`."""
+    return _is_positive(x, limit) & _is_positive(map_parts(operator.neg, x), limit)
 
 
 def _is_positive(x: Matrix, shift: Real) -> Real:

@@ -10,12 +10,12 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
-from tmesh.core.compiler.emitting import INT64, Routine, Symbol
-from tmesh.core.compiler.tracing import GROUP, BatchRow, Real, branch_if_any, emit_rows, round_small
+from tmesh.core.compiler.emitting import Symbol
+from tmesh.core.compiler.tracing import GROUP, BatchRow, Real, branch_if_any, round_small
 from tmesh.core.tensor.commands import FRACTION, PACKED, TILE_ORDER
 from tmesh.core.tensor.golden.fixed import SLACK
 from tmesh.core.tensor.tuned import formulas
-from tmesh.core.tensor.tuned.formulas import ZERO, ComplexLanes, Matrix, build_qubit
+from tmesh.core.tensor.tuned.formulas import Matrix, build_qubit
 
 ONE = 2.0**FRACTION
 
@@ -50,17 +50,6 @@ def list_offsets[Index: (int, Symbol)](strides: Sequence[Index]) -> list[Index]:
     return [offsets[4 * row + column] for quad in TILE_ORDER for row, column in quad]
 
 
-def emit_pass(
-    code: Routine, formula: Callable[..., Real], rows: Symbol | int, *arguments: Symbol
-) -> Symbol:
-    """Emit `formula` for so many `rows`, which fill whole vectors. Return its count of flags."""
-    span = code.allocate(INT64, 2)
-    span[0] = 0
-    span[1] = rows
-    zero, one = (Symbol(code, INT64(n)) for n in (0, 1))
-    return emit_rows(code, formula, [zero, one, one, span, *arguments], halts=False)
-
-
 def select_row(array: Symbol, start: Symbol | int) -> Symbol:
     """Return `array` from the flat index `start` on, so that a formula gets it as a `BatchRow`."""
     return Symbol(array.code, array.skip(start).value, ndim=1)
@@ -73,11 +62,8 @@ def mix_tiles(u: BatchRow, state: BatchRow, description: Symbol) -> Real:
     doubled = [number + number for number in numbers[:4]]
     corner = [round_small(total * 0.5) for total in (a - c, b + d, a + c, d - b)]
     packed = dict(zip(PACKED[4], [*doubled, *numbers[4:], *corner], strict=True))
-
-    def get_entry(i: int, j: int) -> ComplexLanes:
-        return ComplexLanes(packed.get((i, j, 0), ZERO), packed.get((i, j, 1), ZERO))
-
-    return _conjugate(u, formulas.build_matrix(4, get_entry), state, description, is_loaded=True)
+    upper = formulas.build_matrix(4, functools.partial(formulas.get_packed_entry, packed))
+    return _conjugate(u, upper, state, description, is_loaded=True)
 
 
 def join_tiles(

@@ -19,12 +19,9 @@ _READERS: dict[Rule, Callable[..., Any]] = {
     check_state: screening.read_state,
 }
 
-#: The floats of a line of the processor's cache, and the rows that a packer prefetches ahead.
-_LINE = 8
-_AHEAD = 16
 
-
-def _read_triangle(rule: Rule, n: int, row: BatchRow, one: Real) -> tuple[list[Real], Real]:
+def read_triangle(rule: Rule, n: int, row: BatchRow, one: Real) -> tuple[list[Real], Real]:
+    """Screen an n×n matrix for its `rule`. Return its packed steps, and whether it is doubtful."""
     x, doubt = _READERS[rule](row, n, one)
     return [x[i][j][part] for i, j, part in PACKED[n]], doubt
 
@@ -34,7 +31,7 @@ def build_rounder(rule: Rule, n: int) -> RowKernel:
     """Return the kernel for `screening.run_pass` that rounds n×n matrices to packed triangles."""
 
     def round_row(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-        numbers, doubt = _read_triangle(rule, n, x, one)
+        numbers, doubt = read_triangle(rule, n, x, one)
         rounded.write(numbers)
         return screening.mark_row(marks, doubt)
 
@@ -56,10 +53,8 @@ def pack_matrices(rule: Rule, x: ComplexArray, bodies: npt.NDArray[Any], records
 def _build_packer(rule: Rule, n: int) -> EmittedKernel:
     def pack_row(one: Real, x: BatchRow, body: Symbol, first: Symbol) -> Real:
         loops, code = x.loops, x.loops.code
-        ahead = x.data.skip((loops.row + _AHEAD) * (2 * n * n))
-        for offset in range(0, loops.lanes * 2 * n * n, _LINE):
-            code.prefetch(ahead.skip(offset))
-        numbers, doubt = _read_triangle(rule, n, x, one)
+        x.prefetch(2 * n * n)
+        numbers, doubt = read_triangle(rule, n, x, one)
         integers = [Symbol(code, loops.emit_integers(loops.fetch(each))) for each in numbers]
         joined = [quads.join_quad(integers[k : k + 4]) for k in range(0, n * n, 4)]
         for lane in range(loops.lanes):

@@ -1,6 +1,7 @@
 """The kernel that interprets the programs of `core.tensor.tuned.programs`, on many rows at a time.
 
 Interpreting costs little at that width, and one short kernel serves all solvers and formats.
+Only the short programs of 2×2 matrices gain by `emit_program`, which compiles them.
 """
 
 import operator
@@ -10,6 +11,7 @@ from typing import Any
 from llvmlite import ir
 
 from tmesh.core.compiler.emitting import FLOAT, INT32, INT64, EmittedKernel, Routine, Symbol
+from tmesh.core.compiler.helpers import Int32Array
 from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat, WideCordicFormat
 from tmesh.support.machine_code import find_processor
 
@@ -76,24 +78,10 @@ def _emit_interpreter(code: Routine, symbols: tuple[Symbol, ...], lanes: int) ->
             target, other_target, source, other, number, width, before = (
                 fields[k] for k in range(1, FIELDS)
             )
-            x, y = words[source], words[other]
-            if operation < ROTATE:
-                words[target] = getattr(operator, _OPERATORS[operation])(x, y)
-            elif operation in (ROTATE, VECTOR):
-                turn = cordic.rotate if operation == ROTATE else cordic.vector
-                words[target], words[other_target] = turn(x, y)
-            elif operation == STEER:
-                cordic.steer(x)
-            elif operation == PEAK:
-                peak = code.call(f"umax.v{lanes}i32", x.value, (y + number).value)
-                words[target] = Symbol(code, peak)
-            elif operation == ROUND:
-                words[target] = (x + y + (x >> number & 1)) >> number
-            elif operation == SWAP:
-                change = (x ^ y) & words[number]
-                words[target], words[other_target] = x ^ change, y ^ change
-            elif operation == CONSTANT:
-                words[target] = number
+            if operation < LOOK_UP:
+                _emit_arithmetic(
+                    cordic, words, operation, target, other_target, source, other, number
+                )
             elif operation == WRITE:
                 table = results.skip(before * rows + row * width + number)
                 _write_pairs(
@@ -111,6 +99,58 @@ def _emit_interpreter(code: Routine, symbols: tuple[Symbol, ...], lanes: int) ->
                         written[lane] = operands[(row + lane) * columns + number]
                     else:
                         written[lane] = tables[indices[lane] + number]
+
+
+def emit_program(
+    program: Int32Array, tables: Int32Array, f: int, operands: list[Symbol]
+) -> list[Symbol]:
+    """Emit a short `program` itself, and return the columns of its results, table by table."""
+    code, word = operands[0].code, operands[0].value.type
+    instructions, results = program.tolist(), {}
+    words = code.allocate(ir.ArrayType(word, int(program[:, 1:3].max()) + 1)).view(word)
+    constants = code.define_table(tables.tolist())
+    cordic = _Cordic(code, words, constants, Symbol(code, INT64(f)))
+    for operation, target, other_target, source, other, number, _, before in instructions:
+        if operation < LOOK_UP:
+            _emit_arithmetic(cordic, words, operation, target, other_target, source, other, number)
+        elif operation == READ:
+            words[target] = operands[number]
+        elif operation == WRITE:
+            results[before + number], results[before + number + 1] = words[source], words[other]
+        else:
+            lanes = code.allocate(word)
+            lanes[0] = words[source]
+            with code.loop(0, word.count) as lane:
+                # A lane beyond the batch holds any number.
+                index = code.minimum(lanes.view(INT32)[lane] + number & 0xFFFF, len(tables) - 1)
+                lanes.view(INT32)[lane] = constants[index]
+            words[target] = lanes[0]
+    return [results[column] for column in sorted(results)]
+
+
+def _emit_arithmetic(
+    cordic: "_Cordic", words: Symbol, operation: int, *fields: Symbol | int
+) -> None:
+    """Emit an instruction that touches only registers."""
+    target, other_target, source, other, number = fields
+    code, x, y = words.code, words[source], words[other]
+    if operation < ROTATE:
+        words[target] = getattr(operator, _OPERATORS[operation])(x, y)
+    elif operation in (ROTATE, VECTOR):
+        turn = cordic.rotate if operation == ROTATE else cordic.vector
+        words[target], words[other_target] = turn(x, y)
+    elif operation == STEER:
+        cordic.steer(x)
+    elif operation == PEAK:
+        peak = code.call(f"umax.v{x.value.type.count}i32", x.value, (y + number).value)
+        words[target] = Symbol(code, peak)
+    elif operation == ROUND:
+        words[target] = (x + y + (x >> number & 1)) >> number
+    elif operation == SWAP:
+        change = (x ^ y) & words[number]
+        words[target], words[other_target] = x ^ change, y ^ change
+    else:
+        words[target] = number
 
 
 def _write_pairs(

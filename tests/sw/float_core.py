@@ -1,13 +1,26 @@
-"""A core's calls on matrices in float64, against which the fixed-point ones are measured."""
+"""A core that computes in float64, as an oracle. It shares no formula with the shadow."""
 
 import numpy as np
 
+from tmesh.core.config import DEFAULT_ENGINE
+from tmesh.core.devices.software import open_golden
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 from tmesh.core.tensor import operands, results
 from tmesh.core.tensor.golden import bounds, fixed, reference
+from tmesh.core.tensor.joint.gates import GateOperand
+from tmesh.core.tensor.joint.hyperedges import BATCH, list_batches, refuse_weights
+from tmesh.core.tensor.joint.states import FORMAT, count_qubits
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.pairs import split_levels
 from tmesh.core.tensor.results import MINIMUM_WEIGHT, refuse_vanished
+
+
+def open_float64(config=DEFAULT_ENGINE):
+    """Return a core whose calls on floats do not round, but refuse the operands that others do."""
+    core = open_golden(config)
+    core._matrices = core._stages._matrices = FloatMatrices(core.config.q)
+    core._joints = FloatJoints()
+    return core
 
 
 class FloatMatrices:
@@ -15,9 +28,6 @@ class FloatMatrices:
 
     def __init__(self, q: Q) -> None:
         self._q = q
-
-    def warn_of_weak_step(self, call: str, u: MatrixOperand) -> None:
-        """Do nothing, since no rounding swallows a step."""
 
     def add(self, a: ComplexArray, b: ComplexArray) -> ComplexArray:
         return a + b
@@ -101,3 +111,51 @@ def mark_borderline(p: FloatArray, q: Q) -> BoolArray:
     # formats below 11 bits, where the core's weight is too coarse to trust.
     margin = min(4 * bounds.WEIGHT * q.lsb, MINIMUM_WEIGHT / 2)
     return np.abs(p - MINIMUM_WEIGHT) <= margin
+
+
+class FloatJoints:
+    """The calls of `FixedJoints` without rounding."""
+
+    def apply_gates(self, gates: GateOperand, states: MatrixOperand) -> ComplexArray:
+        return self._conjugate(gates, states.flatten(states.check()))
+
+    def _conjugate(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
+        qubits = count_qubits(x.shape[-1])
+        tensor = x.reshape(len(x), *[2] * 2 * qubits)
+        for u, (i, j) in zip(gates.matrices.check(), gates.pairs, strict=True):
+            for matrix, first in (u, 1), (u.conj(), 1 + qubits):
+                axes = first + i, first + j
+                tensor = np.tensordot(matrix.reshape(2, 2, 2, 2), tensor, ((2, 3), axes))
+                tensor = np.moveaxis(tensor, (0, 1), axes)
+        return tensor.reshape(x.shape)
+
+    def evolve_hyperedges(
+        self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
+    ) -> ComplexArray:
+        gates.matrices.check()
+        qubits = states.check()
+        batches = list_batches(hyperedges, len(qubits), BATCH)
+        for _ in range(repeats):
+            for rows in batches:
+                batch = hyperedges[rows]
+                y = self._conjugate(gates, _join_qubits(qubits[batch]))
+                weights = reference.trace(y).real
+                refuse_weights(weights, weights < results.MINIMUM_WEIGHT, rows)
+                for member in gates.members:
+                    qubits[batch[:, member]] = _reduce_state(y, member) / weights[:, None, None]
+        return results.states(qubits, FORMAT)
+
+
+def _join_qubits(qubits: ComplexArray) -> ComplexArray:
+    """Return the Kronecker product of each row of `qubits` (m, k, 2, 2)."""
+    x, *others = qubits.swapaxes(0, 1)
+    for qubit in others:
+        x = np.einsum("mab,mcd->macbd", x, qubit).reshape(len(x), 2 * x.shape[-1], -1)
+    return np.asarray(x)
+
+
+def _reduce_state(x: ComplexArray, qubit: int) -> ComplexArray:
+    """Return the partial traces (m, 2, 2) that keep one `qubit`. They are exactly Hermitian."""
+    sides = 1 << qubit, 2, x.shape[-1] >> qubit + 1
+    reduced = np.einsum("maibajb->mij", x.reshape(len(x), *sides, *sides))
+    return np.asarray((reduced + reference.dagger(reduced)) / 2)
