@@ -5,11 +5,19 @@ import json
 import numpy as np
 import pytest
 
+from tests.sw.float_core import open_float64
 from tmesh import bloch, open_core
 from tmesh.cli.main import main
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.software import open_float64
-from tmesh_lab.experiments import engine_speed, joint_speed, matrix_peers, workloads
+from tmesh.support.errors import SimulationError
+from tmesh_lab.experiments import (
+    call_peers,
+    call_speed,
+    call_workloads,
+    engine_speed,
+    joint_speed,
+    workloads,
+)
 from tmesh_lab.experiments.board_time import HostTime, record_call, time_call
 
 
@@ -51,15 +59,23 @@ def test_the_peers_of_the_tensor_engine_agree_with_the_float64_device():
             assert result == pytest.approx(expected, abs=2e-5), (call.title, name)
 
 
-def test_a_step_in_qutip_agrees_with_the_float64_device():
-    u, states, *_ = engine_speed.list_calls(2, 1, 0)[0].operands
-    evolved = matrix_peers.evolve_in_qutip(*matrix_peers.to_objects([u[0], *states]))
-    expected = np.array(open_float64().evolve(u[0], *states))
-    assert np.array([state.full() for state in evolved]) == pytest.approx(expected)
+@pytest.mark.parametrize("count", [1, 7])
+def test_the_peers_of_each_call_agree_with_the_float64_device(count, monkeypatch):
+    monkeypatch.setattr(call_peers, "CHUNK", 3)
+    monkeypatch.setattr(call_workloads, "SWEEPS", 9)
+    for workload in call_workloads.list_workloads(count, 0):
+        assert workload.peers
+        call_speed.require_agreement(workload, workload.run(open_float64()))
 
 
-def test_the_timed_steps_leave_states_whose_bits_are_worth_comparing():
-    for call in engine_speed.list_calls(30, 1, 0)[:2]:
+def test_a_peer_that_disagrees_is_not_timed():
+    workload = next(call_workloads.list_workloads(1, 0))
+    with pytest.raises(SimulationError, match="NumPy and the model disagree on `evolve`"):
+        call_speed.require_agreement(workload, np.array(workload.run(open_float64())) * 1.01)
+
+
+def test_the_timed_steps_pass_the_check_and_leave_states_whose_bits_are_worth_comparing():
+    for call in engine_speed.list_calls(1000, 1, 0)[:2]:
         assert np.median(np.linalg.norm(bloch(call.run(open_core("model"))), axis=1)) > 0.2
 
 

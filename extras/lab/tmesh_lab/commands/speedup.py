@@ -1,4 +1,4 @@
-"""`tmesh measure speedup`: times the simulated board beside the fastest software."""
+"""`tmesh measure speedup`: times `model` and the simulated board beside the fastest software."""
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,7 +9,7 @@ import typer
 
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
-_PARTS = ("all", "engine", "joint")
+_PARTS = ("all", "calls", "engine", "joint")
 
 
 def speedup(
@@ -27,7 +27,7 @@ def speedup(
         Path | None, typer.Option(help="Draw the tensor engine's roofline into this file.")
     ] = None,
 ) -> None:
-    """Time the tensor engine on a simulated board, beside tuned software."""
+    """Time each call of the core, and a simulated board, beside tuned software."""
     from tmesh.support import checks
     from tmesh.support.figures import check_suffix
 
@@ -37,11 +37,30 @@ def speedup(
     if picture:
         checks.choice("--part with --picture", part, ("all", "engine"))
         check_suffix(picture)
+    if part in ("all", "calls"):
+        result["calls"] = _measure_calls(seed)
     if part in ("all", "engine"):
         result["engine"] = _measure_engine(agents, matrices, seed, picture)
     if part in ("all", "joint"):
         result["joint"] = _measure_joint(seed)
     write_json(json_path, result)
+
+
+def _measure_calls(seed: int) -> dict[str, dict[str, float]]:
+    from tmesh_lab.experiments import call_speed as speed
+    from tmesh_lab.experiments.call_workloads import LIBRARIES
+
+    times, versions = speed.compare_calls(speed.COUNTS, seed)
+    print(f"Software has one thread: {versions}. The extra `quantum` adds JAX and Qulacs.\n")
+    rows = {}
+    for title in sorted(times, key=lambda title: title.partition(":")[0]):
+        peers = [times[title].get(name, math.nan) for name in LIBRARIES]
+        best = min(time for time in peers if not math.isnan(time))
+        ratios = [times[title][core] / best for core in (speed.CHECKED, speed.UNCHECKED)]
+        rows[title] = [*(1e6 * time for time in peers), *ratios]
+    titles = [f"{name}, µs" for name in LIBRARIES]
+    _print_table([*titles, "checked / best", "unchecked / best"], rows)
+    return times
 
 
 def _measure_engine(agents: int, matrices: int, seed: int, picture: Path | None) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""The work of the tensor engine as a skilled user would write it in NumPy, QuTiP and C.
+"""The work of the tensor engine as a skilled user would write it in NumPy and in C.
 
 Each function prepares its operands, and returns a `PlannedPeer`. Only that one's `run` is timed, so
 a peer gets its layout of the data, its transfer matrices and its schedule for nothing.
@@ -41,7 +41,7 @@ def plan_pairs_by_transfers(
     u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
 ) -> PlannedPeer:
     """Apply real transfer matrices in float32, to all independent pairs at once."""
-    transfers, levels = build_transfers(u).T.astype(np.float32), _list_levels(pairs, len(states))
+    transfers, levels = build_transfers(u).T.astype(np.float32), list_levels(pairs, len(states))
     batches = [(np.ascontiguousarray(transfers[..., rows]), i, j) for rows, i, j in levels]
     start = np.vstack([np.ones(len(states)), bloch(states).T]).astype(np.float32, order="C")
 
@@ -49,7 +49,7 @@ def plan_pairs_by_transfers(
         r = start.copy()
         for _ in range(repeats):
             for matrices, first, second in batches:
-                a, b = _select(r, first), _select(r, second)
+                a, b = select_states(r, first), select_states(r, second)
                 y = np.einsum("kpn,pn->kn", matrices, (a[:, None] * b).reshape(16, -1))
                 r[1:, first], r[1:, second] = y[:3], y[3:]
         return r
@@ -61,14 +61,14 @@ def plan_pairs_by_planes(
     u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
 ) -> PlannedPeer:
     """Multiply the complex matrices in float32, for all independent pairs at once."""
-    levels = _list_levels(pairs, len(states))
+    levels = list_levels(pairs, len(states))
     batches = [(_to_planes(u[rows]), *ends) for rows, *ends in levels]
 
     def run() -> Any:
         rho = _to_planes(states)
         for _ in range(repeats):
             for operators, first, second in batches:
-                a, b = _select(rho, first), _select(rho, second)
+                a, b = select_states(rho, first), select_states(rho, second)
                 rho[..., first], rho[..., second] = evolve_by_planes(operators, a, b)
         return rho
 
@@ -114,7 +114,7 @@ def _plan_separate_pairs(
 def plan_spectra_by_lapack(method: str, x: ComplexArray) -> PlannedPeer:
     """Call ``numpy.linalg``, which computes in float64 for any input."""
     if method == "entropy":
-        return PlannedPeer(lambda: _sum_entropy(np.linalg.eigvalsh(x)))
+        return PlannedPeer(lambda: sum_entropy(np.linalg.eigvalsh(x)))
     return PlannedPeer(functools.partial(getattr(np.linalg, method), x))
 
 
@@ -156,11 +156,12 @@ def _to_rows(groups: Any, count: int) -> Any:
     return np.moveaxis(groups, -1, 1).reshape(-1, *groups.shape[1:-1])[:count]
 
 
-def _sum_entropy(values: Any) -> Any:
-    return -(values * np.log(np.maximum(values, 1e-30))).sum(axis=1)
+def sum_entropy(values: Any, library: Any = np) -> Any:
+    """Return the entropies of eigenvalues (..., n), by NumPy or a `library` like it."""
+    return -(values * library.log(library.maximum(values, 1e-30))).sum(-1)
 
 
-def _list_levels(pairs: IntArray, states: int) -> list[tuple[IntArray, Any, Any]]:
+def list_levels(pairs: IntArray, states: int) -> list[tuple[IntArray, Any, Any]]:
     """List each level's rows, with its first and its second states: as slices, if possible."""
 
     def shorten(ends: IntArray) -> Any:
@@ -170,7 +171,8 @@ def _list_levels(pairs: IntArray, states: int) -> list[tuple[IntArray, Any, Any]
     return [(rows, shorten(pairs[rows, 0]), shorten(pairs[rows, 1])) for rows in levels]
 
 
-def _select(planes: Any, ends: Any) -> Any:
+def select_states(planes: Any, ends: Any) -> Any:
+    """Return the states of `list_levels`, from an array that has the batch as its last axis."""
     return planes[..., ends] if isinstance(ends, slice) else planes.take(ends, axis=-1)
 
 

@@ -1,13 +1,12 @@
 """A step as a skilled user would write it in NumPy, and in QuTiP. No function checks its input."""
 
+from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
 import qutip
 
 from tmesh.core.numeric import ComplexArray
-
-_QUBITS = [[2, 2], [2, 2]]
 
 
 def evolve_by_planes(u: Any, a: Any, b: Any) -> Any:
@@ -28,9 +27,9 @@ def kron_by_broadcasting(a: ComplexArray, b: ComplexArray) -> ComplexArray:
     return (a[..., :, None, :, None] * b[..., None, :, None, :]).reshape(-1, 4, 4)
 
 
-def to_objects(x: ComplexArray) -> list[Any]:
-    """Convert matrices (m, n, n) of one or two qubits to QuTiP's objects."""
-    return [qutip.Qobj(matrix, dims=_QUBITS if len(matrix) == 4 else None) for matrix in x]
+def to_objects(matrices: Iterable[ComplexArray]) -> list[Any]:
+    """Convert `matrices` of qubits to QuTiP's objects."""
+    return [qutip.Qobj(x, dims=[[2] * (len(x).bit_length() - 1)] * 2) for x in matrices]
 
 
 def evolve_in_qutip(u: Any, a: Any, b: Any) -> list[Any]:
