@@ -1,5 +1,6 @@
 """`TensorEngine`, the one class of all cores. It checks shapes, and its unit computes."""
 
+import copy
 import dataclasses
 import functools
 from collections.abc import Sequence
@@ -125,7 +126,12 @@ class TensorEngine:
     def __getstate__(self) -> dict[str, Any]:
         if self.connection:
             self.connection.__getstate__()  # a board refuses even a shallow copy
-        return vars(self)
+        # A copy has its own lock, so it must share no scratch memory and no runs.
+        own = {
+            "_passes": copy.copy(self._passes),
+            "tolerance_check": copy.deepcopy(self.tolerance_check),
+        }
+        return vars(self) | own
 
     def __enter__(self) -> Self:
         return self

@@ -1,5 +1,6 @@
 """A loop of calls counts as one run: it is refused at the call that exceeds the tolerance."""
 
+import copy
 import pickle
 from concurrent.futures import ThreadPoolExecutor
 
@@ -156,6 +157,15 @@ def test_a_loop_whose_first_call_is_too_large_to_keep_misses_only_that_call(limi
     monkeypatch.setattr(*limit, 0)
     expected = len(measure_errors(start, 4500)) - 1
     assert count_passing_calls(start(tmesh.open_core()), 4500) == pytest.approx(expected, abs=3)
+
+
+def test_a_copy_of_a_core_starts_its_own_runs():
+    core = tmesh.open_core()
+    _, spins, _ = run_until_refused(core)
+    work = swap(0.008), spins, [(0, 1)], 100
+    np.testing.assert_equal(
+        copy.copy(core).evolve_pairs(*work), tmesh.open_core().evolve_pairs(*work)
+    )
 
 
 def test_a_core_in_a_loop_can_be_pickled():

@@ -24,18 +24,11 @@ def load_at_once(monkeypatch):
     monkeypatch.setattr(loading, "FEW_CALLS", 0)
 
 
-def compare_values(name, *operands, is_quick=False):
-    """Assert equal numbers, errors and counts. Return whether the call was refused."""
-
-    def run(core):
-        seen, saturations = attempt(core, name, *operands)
-        if not isinstance(seen, str):
-            seen = [(*kind, (np.frombuffer(data) + 0).tobytes()) for *kind, data in seen]
-        return seen, saturations
-
-    expected = run(open_golden())
+def compare_call(name, *operands, is_quick=False):
+    """Assert equal bits, errors and counts. Return whether the call was refused."""
+    expected = attempt(open_golden(), name, *operands)
     with count_slow_rows() as rows:
-        assert run(open_model()) == expected
+        assert attempt(open_model(), name, *operands) == expected
     assert not (is_quick and rows["checked"])
     return isinstance(expected[0], str)
 
@@ -53,11 +46,11 @@ def test_kronecker_products_of_all_sizes(left):
     for right in range(1, 7 - left):
         a, b = draw_batch(rng, left) * 1j, draw_batch(rng, right)
         for operands in (a, b), (a[0], b), (a[:, None], b[:2]), (a[1], b[1]):
-            assert not compare_values("kron", *operands, is_quick=True)
-        assert not compare_values("kron", np.eye(2**left) * 1.9, b)
-        assert compare_values("kron", a, [b[0], 40 * np.eye(2**right), b[2]])
+            assert not compare_call("kron", *operands, is_quick=True)
+        assert not compare_call("kron", np.eye(2**left) * 1.9, b)
+        assert compare_call("kron", a, [b[0], 40 * np.eye(2**right), b[2]])
         a[2, 0, -1] = np.nan
-        assert compare_values("kron", a, b)
+        assert compare_call("kron", a, b)
 
 
 @pytest.mark.parametrize("qubits", range(3, 7))
@@ -67,7 +60,7 @@ def test_partial_traces_of_all_qubits(qubits):
     x[2, 0, -1] += 0.2 * LSB
     for count in range(1, qubits):
         for keep in itertools.combinations(range(qubits), count):
-            assert not compare_values("partial_trace", x, keep, is_quick=True)
+            assert not compare_call("partial_trace", x, keep, is_quick=True)
 
 
 @pytest.mark.parametrize("qubits", [3, 6])
@@ -77,11 +70,11 @@ def test_a_doubtful_joint_state_gets_the_verdict_of_the_exact_checks(qubits):
     for place, fault in itertools.product([(0, 0), (1, 6), (6, 1)], [np.nan, 0.6j * LSB, 3]):
         spoiled = x.copy()
         spoiled[1][place] += fault
-        assert compare_values("partial_trace", spoiled, [0, 2])
+        assert compare_call("partial_trace", spoiled, [0, 2])
     # The result is 0, but the trace before it has the norm 2.02.
     alternating = np.kron(np.diag([1, -1, 1, -1]), np.eye(size // 4))
-    assert compare_values("partial_trace", [x[0], 8.08 / size * alternating], 0)
-    assert not compare_values("partial_trace", draw_hermitian(rng, 2, size, 0.3), [0, 1])
+    assert compare_call("partial_trace", [x[0], 8.08 / size * alternating], 0)
+    assert not compare_call("partial_trace", draw_hermitian(rng, 2, size, 0.3), [0, 1])
 
 
 @pytest.mark.parametrize("name", ["eigvalsh", "eigh", "entropy"])
@@ -91,9 +84,9 @@ def test_the_spectra_of_qubits(name, count):
     x = draw_states(rng, count)
     if name != "entropy":
         x[::2] = draw_hermitian(rng, len(x[::2]), 2, rng.uniform(0, 1.99, (len(x[::2]), 1, 1)))
-    assert not compare_values(name, x, is_quick=True)
+    assert not compare_call(name, x, is_quick=True)
     x[-1] = np.nan
-    assert compare_values(name, x)
+    assert compare_call(name, x)
 
 
 def test_a_plan_serves_the_next_call_after_a_marked_row_or_an_error():
@@ -103,3 +96,12 @@ def test_a_plan_serves_the_next_call_after_a_marked_row_or_an_error():
     for states in a, long, a, bad, b, long[::-1], a:
         assert attempt(model, "evolve", u, states, b) == attempt(golden, "evolve", u, states, b)
         assert attempt(model, "purify", states, 4) == attempt(golden, "purify", states, 4)
+
+
+@pytest.mark.parametrize("name", ["kron", "conjugate", "evolve"])
+def test_each_operand_broadcasts_over_each_small_batch(name):
+    rng, leads = np.random.default_rng(0), [(), (1,), (2,), (4,), (4, 1), (2, 2), (1, 1, 1)]
+    for first, second in itertools.product(leads, repeat=2):
+        u, a, b = draw_unitaries(rng, *first), draw_states(rng, *first), draw_states(rng, *second)
+        x = draw_hermitian(rng, int(np.prod(second)), 4, 0.9).reshape(*second, 4, 4)
+        compare_call(name, *{"kron": (a, b), "conjugate": (u, x), "evolve": (u, b, a)}[name])

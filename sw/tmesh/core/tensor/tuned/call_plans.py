@@ -57,7 +57,7 @@ def plan_rows(
     One operator may serve a whole batch. The kernel then reads and screens it only once.
     """
     rows = math.prod(lead)
-    is_shared = len(shapes) > 1 and math.prod(shapes[0]) == 16 and rows > 1
+    is_shared = shapes[0][-1] == 4 and math.prod(shapes[0][:-2]) == 1 < rows
     examples = [_SHARED if is_shared else _TABLE, *[_TABLE] * (len(shapes) - 1 + len(results))]
     run = kernel.bind(rows, numbers, [*examples, _MARKS])
     return _make_plan(_broadcast_operands(run, shapes, lead, first=is_shared), results, lead)
