@@ -24,7 +24,6 @@ import numpy as np
 
 from tmesh import Drift, Transaction, density, open_core, plan_interference
 from tmesh.core.devices import TensorEngine
-from tmesh.core.devices.software import open_model
 from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import DATAPATH
@@ -210,6 +209,20 @@ def hash_matrix_operations(device: TensorEngine) -> dict[str, str]:
         device.partial_trace(device.conjugate(operator, joint)),
     ]
     results["spectra"] = [*device.eigh(joint), device.entropy(joint), *device.eigh(a)]
+    results["qubits"] = [
+        device.eigvalsh(a),
+        device.entropy(a),
+        device.purity(a),
+        device.purify(a, 4),
+    ]
+    results["few spectra"] = [*device.eigh(joint[:3])]
+    patterns = operator * (3 + 4j) / 5.0625, operator[[0, 1, 3, 2]]
+    results["sweeps of each pattern"] = [
+        device.evolve_pairs(operators, states, np.arange(332).reshape(-1, 2), repeats)
+        for u in (operator, *patterns)
+        for operators, states in [(u, a), ([u] * 166, density(np.eye(3).repeat(333, 0))[::-1])]
+        for repeats in (1, 7)
+    ]
     pairs, turns = np.arange(332).reshape(-1, 2), rng.integers(-1 << f - 1, 1 << f - 1, (166, 4))
     couplings, poles = np.array([[4, 3], [3, 4]]) * 2**f // 5, density(np.eye(3).repeat(333, 0))
     for name, states, gain in ("mixed", a, 1), ("pure", poles[::-1], 1), ("overflowing", a, 2):
@@ -244,7 +257,10 @@ def compute_all(inputs: dict, *, tuned: bool) -> dict[str, str]:
     if "block" in inputs:
         digests |= hash_block(inputs["block"])
     if "kernel" in inputs:
-        device = open_model("ecpix5-tensor") if tuned else open_golden_poses("ecpix5-tensor")
+        # The check runs the shadow's kernels too, and raises if they disagree with the core.
+        device = (
+            open_core("model", "ecpix5-tensor") if tuned else open_golden_poses("ecpix5-tensor")
+        )
         digests |= hash_relaxations(tuned=tuned) | hash_matrix_operations(device)
     return digests
 
