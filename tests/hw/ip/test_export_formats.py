@@ -62,16 +62,30 @@ def test_a_step_keeps_the_bound_and_the_bits_of_its_sheet_under_unitaries(f):
     assert ("no bound holds" in text) == (f == 10)
 
 
+@pytest.mark.parametrize("f", [12, 16, 24])
+def test_a_sheet_calls_no_depth_safe_since_a_short_circuit_errs_without_a_flag(f):
+    """The tilt from |+⟩|+⟩ rounds to zero, but CNOTs in both directions amplify it in float64."""
+    made, x = block(f"tensor-step f={f}"), np.full(2, 1 - 2.0 ** -(f + 2))
+    pair = np.rint(2 ** (f - 1) * np.hstack([[1, 1, each, 0] for each in x])).astype(int)[None]
+    for control in [0, 1] * 20:
+        cnot = 2**f * np.eye(4, dtype=int)[[0, 3, 2, 1] if control else [0, 1, 3, 2]]
+        pair, flags = np.split(made.model(pair, np.stack([cnot, 0 * cnot], axis=-1)), [8], axis=1)
+        x[control] = x.prod()  # ⟨X⟩ of both qubits
+        assert not flags.any()
+    assert abs(pair[0, [2, 6]] / 2**f - x / 2).max() > 0.1
+    sheet = write_file("md", f"tensor-step f={f}")
+    assert "no number of steps is safe" in sheet
+    assert not re.search(r"keep η|within [\d,]+ steps", sheet)
+
+
 @pytest.mark.parametrize("f", [12, 24])
 def test_the_sheets_state_their_own_format_and_no_other(f):
     kronecker, mac, trace, step = sheets = [write_file("md", f"{n} f={f}") for n in BLOCKS]
     assert f"have {f} fraction bits. `k` has {f + 1}," in kronecker
     assert f"`y` has {f} more" in mac
     assert f"`y`: {2 * f + 1} behind" in trace
-    for fact in f"so {2**f} means 1", f"beyond {f + 2} bits", f"within {2 ** (f - 4):,} steps":
+    for fact in f"so {2**f} means 1", f"beyond {f + 2} bits":
         assert fact in step
-    angle = float(re.search(r"keep η above ([\d.]+\d)", step)[1])
-    assert 2.0 ** -(f + 1) / np.sin(angle) ** 2 == pytest.approx(0.02, abs=0.005)
     for sheet in sheets:
         assert not re.search(r"16 fraction|65536|Q\(2,16\)|¹⁶|MHz|\$", sheet)
         assert "has not been routed" in sheet

@@ -55,6 +55,7 @@ def test_an_engines_files_have_its_limits_and_its_format(name, tmp_path):
     assert "A reset keeps the memories" in sheet
     assert not config.tensor_interval or "| step under a unitary | 5.68 |" in sheet
     assert not config.tensor_interval or "Bloch ball" in sheet
+    assert not config.tensor_interval or "no number of steps is safe" in sheet
     assert not config.relax_lanes or "within 15 %" in sheet
     assert FILES["h"](design).count(f"#define E_FRACTION {config.f}\n") == 1
 
