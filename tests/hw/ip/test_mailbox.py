@@ -234,7 +234,7 @@ def step(pairs):
 
 #: More words than either queue holds, from unaligned buffers; a short buffer; and a bad packet.
 LONG_EXCHANGES = """
-enum { PAIRS = 12 };
+enum { PAIRS = 16 };
 static int32_t numbers[12 * PAIRS];
 static _Alignas(4) uint8_t sent[ENGINE_PACKET_BYTES(2 * PAIRS) + 1], got[512];
 
@@ -244,6 +244,7 @@ __attribute__((section(".start"))) void start(void) {
   for (int n = 0; n < 8 * PAIRS; n++) numbers[n] = n % 4 < 2 ? HALF - 9 * n : 257 * n - 12000;
   uint32_t argument = engine_argument(PAIRS, 0, 0);
   uint32_t bytes = engine_pack(sent + 1, ENGINE_STEP, 0, argument, numbers, 2 * PAIRS);
+  print("words sent:", (int32_t[]){bytes / 4}, 1);
   int32_t cut = engine_exchange(ENGINE, sent + 1, bytes, got, 27);
   print("cut:", (int32_t[]){cut, got[24], got[27]}, 3);
   engine_exchange(ENGINE, sent + 1, bytes - 4, got, sizeof got);
@@ -270,8 +271,9 @@ def test_the_soft_core_gets_the_golden_bits_within_3000_cycles_a_step(soft_core)
     head = source.read_text("utf-8").partition("__attribute__((section")[0]
     source.write_text(head + LONG_EXCHANGES, "utf-8")
     printed = run_as_printed(folder, [*commands[1:4], commands[-1]])
-    n = np.arange(96).reshape(12, 2, 4)
-    results = np.reshape(read_numbers(printed, "results"), (12, 3, 4))
+    n = np.arange(128).reshape(16, 2, 4)
+    results = np.reshape(read_numbers(printed, "results"), (16, 3, 4))
     assert np.array_equal(results[:, :2], step(np.where(n % 4 < 2, 2**15 - 9 * n, 257 * n - 12000)))
-    assert read_numbers(printed, "cut") == [24 + 36 * 9, 0, 0]
+    assert read_numbers(printed, "words sent")[0] > DEPTH
+    assert read_numbers(printed, "cut") == [24 + 48 * 9, 0, 0]
     assert read_numbers(printed, "status") == [3]  # BAD_LENGTH
