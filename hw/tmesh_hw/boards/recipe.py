@@ -71,7 +71,7 @@ def build_engine(
     board = dataclasses.replace(
         board, has_leds=checks.flag("leds", leds), seed=checks.integer("seed", seed, least=1)
     )
-    if build.has_tools(platform) and not checks.flag("sources_only", sources_only):
+    if not checks.flag("sources_only", sources_only) and build.has_tools(platform):
         return build.build(board, Path(folder))
     plan, digest = build.plan(board)
     return Sources(Path(plan.extract(Path(folder) / board.name / "sources")), digest)

@@ -99,6 +99,7 @@ def test_the_orangecrabs_engine_has_the_cells_of_its_vendor(tmp_path, monkeypatc
         (ULX3S_85F_Platform, {}, "must be an instance of Amaranth's Platform"),
         (OrangeCrabR0_2_25FPlatform(), {}, "OrangeCrabR0_2_25F has no uart 0; add a UARTResource"),
         (ULX3S_85F_Platform(), {"uart": 1}, "has no uart 1"),
+        (ArtyA7_35Platform(), {"sources_only": "no"}, "^sources_only must be"),
         (ULX3S_85F_Platform(), {"clock_hz": 25e6}, "within 2% of an integer .*, not 8.33$"),
         (ULX3S_85F_Platform(), {"clock_hz": 75}, "of at least 8, not 0.00$"),
         (ULX3S_85F_Platform(), {"clock_hz": float("nan")}, "^clock_hz holds nan"),
