@@ -15,7 +15,7 @@ from tmesh.cli import main
 from tmesh_hw import yosys
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import convert
-from tmesh_hw.ip import bare_design
+from tmesh_hw.ip import bare_design, block_design
 from tmesh_hw.ip.block import EXPORT_VENDORS
 from tmesh_hw.ip.design import FILES
 from tmesh_hw.vendor.ecp5.export import Ecp5Export
@@ -102,6 +102,19 @@ def test_an_export_has_at_most_a_tenth_more_luts_than_its_block(text, vendor, tm
     exported = count_luts(tmp_path, bare_design(block(text), text, vendor=vendor).verilog, vendor)
     print(f"{text}, {vendor}: {exported} LUTs, and {own} in the block")
     assert 0 < exported <= 1.1 * own
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("design", [bare_design, block_design])
+def test_an_export_has_no_names_on_which_yosys_stops(design, tmp_path):
+    """Yosys 0.70 stops on this step's own RTLIL, which has both an array ``x`` and ``x[1]``."""
+    text = "tensor-step interval=16 f=12"
+    verilog = design(block(text), text).verilog
+    names = set(re.findall(r"^  (?:wire|reg) (?:\[\S+ )?\\?(\S+?) ?(?:;| =)", verilog, re.M))
+    arrays = {name.rpartition("[")[0] for name in names if re.search(r"\[\d+\]$", name)}
+    assert arrays
+    assert not arrays & names
+    assert count_luts(tmp_path, verilog, "portable") > 0
 
 
 @pytest.mark.slow
