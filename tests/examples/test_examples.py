@@ -346,6 +346,14 @@ def test_a_scenario_file_gives_each_honest_drone_its_true_frame(name):
         assert math.degrees(error.magnitude()) < 4  # twice the noise of one link
 
 
+@pytest.mark.long
+def test_the_orangecrabs_engine_has_the_cells_of_its_vendor(run_example, tmp_path):
+    pytest.importorskip("amaranth_boards", reason="make fpga")
+    run_example("core/build_for_an_orangecrab.py", "--sources")
+    (circuit,) = tmp_path.glob("build/boards/*/sources/top.il")
+    assert circuit.read_text(encoding="utf-8").count("cell \\MULT18X18D") == 28
+
+
 def test_each_program_has_a_test_and_one_row_in_the_readme():
     files = Path(__file__).parent.glob("test_*.py")
     tests = "".join(path.read_text("utf-8") for path in files)

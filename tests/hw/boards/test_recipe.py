@@ -22,12 +22,6 @@ from amaranth_boards.ulx3s import ULX3S_85F_Platform
 EXAMPLE = Path(__file__).parents[3] / "examples/core/build_for_an_orangecrab.py"
 
 
-def run_example(folder, monkeypatch, *arguments):
-    monkeypatch.chdir(folder)
-    monkeypatch.setattr(sys, "argv", [EXAMPLE.name, *arguments])
-    runpy.run_path(str(EXAMPLE))
-
-
 @pytest.fixture
 def placed(tmp_path, monkeypatch):
     """Stubs the three tools, and lists the floorplan of each build."""
@@ -45,7 +39,9 @@ def placed(tmp_path, monkeypatch):
 def test_the_orangecrab_builds_like_a_ulx3s_and_without_dfu_suffix(
     placed, tmp_path, monkeypatch, capsys
 ):
-    run_example(tmp_path, monkeypatch)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "argv", [EXAMPLE.name])
+    runpy.run_path(str(EXAMPLE))
     assert "not run dfu-suffix -v 1209 -p 5af0 -a top.bit" in capsys.readouterr().out
     assert placed == [(ULX3S.strips(), "25F")]
     (constraints,) = tmp_path.glob("build/boards/*/*/top.lpf")
@@ -83,13 +79,6 @@ def test_a_vendor_without_tools_gets_sources_and_constraints(tmp_path):
     assert "build_top.sh" in str(made)
     with pytest.raises(NotSupported, match=r"must be the oscillator's 1e\+08 Hz, not 9.6e\+07 Hz"):
         build_engine(ArtyA7_35Platform(), clock_hz=96e6, folder=tmp_path)
-
-
-@pytest.mark.long
-def test_the_orangecrabs_engine_has_the_cells_of_its_vendor(tmp_path, monkeypatch):
-    run_example(tmp_path, monkeypatch, "--sources")
-    (circuit,) = tmp_path.glob("build/boards/*/sources/top.il")
-    assert circuit.read_text(encoding="utf-8").count("cell \\MULT18X18D") == 28
 
 
 @pytest.mark.usefixtures("no_engines")
