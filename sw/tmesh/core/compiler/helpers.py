@@ -11,6 +11,9 @@ from tmesh.support.compiled import inlined
 
 Int32Array = npt.NDArray[np.int32]
 
+#: The bits of each count, where a kernel returns several in one integer.
+COUNT_BITS = 32
+
 
 @inlined
 def round_even(x: int, shift: int) -> int:

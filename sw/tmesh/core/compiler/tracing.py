@@ -26,6 +26,7 @@ from tmesh.core.compiler.emitting import (
     emit_broadcast,
     make_constant,
 )
+from tmesh.core.compiler.helpers import COUNT_BITS
 from tmesh.core.numeric import IntArray
 from tmesh.support.threads import spread_rows
 
@@ -37,9 +38,6 @@ BLOCK = 32
 
 #: The rows of a group, whose numbers lie side by side. Each width of a vector divides it.
 GROUP = 8
-
-#: The bits of each count, where a formula has several results.
-COUNT_BITS = 32
 
 #: The rows that a thread takes at a time. A call with fewer keeps the GIL.
 ROWS_PER_JOB = 1 << 14

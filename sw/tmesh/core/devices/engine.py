@@ -14,7 +14,7 @@ from tmesh.core.devices import single_calls as calls
 from tmesh.core.devices.connection import Connection
 from tmesh.core.devices.single_calls import SingleCall
 from tmesh.core.devices.tolerance import Run, ToleranceCheck
-from tmesh.core.devices.turns import find_lock, refuse_closed, take_turns, takes_its_turn
+from tmesh.core.devices.turns import find_lock, locks_by_itself, refuse_closed, take_turns
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
@@ -90,7 +90,7 @@ class TensorEngine:
         self.config, self.connection = unit.config, connection
         self._q, self._unit = unit.config.q, unit
         self._matrices, self._joints = FixedMatrices(unit), FixedJoints(unit)
-        self._stages = StagedCalls(self._matrices, self._q)
+        self._stages = StagedCalls(self._matrices, unit)
         self._passes = PassRunner(self._stages, planner, self._q)
         self.tolerance_check: ToleranceCheck | None = None
         self.pose_units: Any = None  # `tmesh_robots.units.find_units` keeps them here
@@ -120,6 +120,8 @@ class TensorEngine:
     def close(self) -> None:
         """Release the simulator or the board's connection. The counters stay readable."""
         self.is_closed = True
+        if self.tolerance_check:
+            self.tolerance_check.forget_runs()
         if self.connection:
             self.connection.close()
 
@@ -139,7 +141,7 @@ class TensorEngine:
     def __exit__(self, *exception: object) -> None:
         self.close()
 
-    @takes_its_turn
+    @locks_by_itself
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
         """Return the Kronecker products a ⊗ b of matrices (..., 2^k, 2^k) with ‖a‖‖b‖ < 2.
 
@@ -148,7 +150,7 @@ class TensorEngine:
         """
         return self._run_call(calls.KRON, convert("a", a), convert("b", b))
 
-    @takes_its_turn
+    @locks_by_itself
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
         """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1.
 
@@ -157,7 +159,7 @@ class TensorEngine:
         """
         return self._run_call(calls.CONJUGATE, convert("u", u), convert("x", x))
 
-    @takes_its_turn
+    @locks_by_itself
     def partial_trace(self, x: npt.ArrayLike, keep: int | Sequence[int] = 0) -> ComplexArray:
         """Reduce the matrices X (..., 2^k, 2^k) of two to six qubits to the qubits `keep`.
 
@@ -192,7 +194,7 @@ class TensorEngine:
         self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: Literal[True]
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]: ...
 
-    @takes_its_turn
+    @locks_by_itself
     def evolve(
         self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: bool = False
     ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
@@ -334,7 +336,7 @@ class TensorEngine:
         )
         return self._check_run("evolve_hyperedges", qubits, run, circuit, rows, repeats)
 
-    @takes_its_turn
+    @locks_by_itself
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
 
@@ -347,7 +349,7 @@ class TensorEngine:
         """
         return self._run_call(calls.INTERFERE, SYMMETRIC, convert("a", a), convert("b", b))
 
-    @takes_its_turn
+    @locks_by_itself
     def purify(self, a: npt.ArrayLike, kappa: int) -> ComplexArray:
         """Make density matrices ρ = `a` (..., 2, 2) purer: return ρ^κ/Tr ρ^κ, for κ = 1, 2, 4 or 8.
 
@@ -356,12 +358,12 @@ class TensorEngine:
         call = calls.PURIFY[checks.choice("kappa", kappa, KAPPAS)]
         return self._run_call(call, convert("a", a))
 
-    @takes_its_turn
+    @locks_by_itself
     def purity(self, a: npt.ArrayLike) -> FloatArray:
         """Return the purity Tr ρ² of density matrices (..., 2, 2)."""
         return self._run_call(calls.PURITY, convert("a", a))
 
-    @takes_its_turn
+    @locks_by_itself
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
@@ -370,7 +372,7 @@ class TensorEngine:
         """
         return self._run_call(calls.EIGVALSH, convert("x", x))
 
-    @takes_its_turn
+    @locks_by_itself
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
@@ -380,7 +382,7 @@ class TensorEngine:
         """
         return self._run_call(calls.EIGH, convert("x", x))
 
-    @takes_its_turn
+    @locks_by_itself
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
         """Return the von Neumann entropy in nats of density matrices (..., n, n).
 

@@ -19,9 +19,9 @@ class SingleCall:
 
     name: str
     work: MatrixCall
-    #: The operands that keep their shadows if they come back from earlier calls.
-    states: tuple[int, ...] = ()
-    #: Whether it applies a gate, so that its results get shadows. Another call only passes them on.
+    #: So many of its last operands keep their shadows if they come back from earlier calls.
+    states: int = 0
+    #: Whether its results get shadows. Else it only passes them on, since it makes no loop alone.
     starts_run: bool = False
     #: Turns the results of the work into those of the user.
     present: Callable[[Arrays], Any] = operator.itemgetter(0)
@@ -38,18 +38,19 @@ def _present_visibility(results: Arrays) -> tuple[Any, ...]:
 @functools.cache
 def name_partial_trace(kept: tuple[int, ...]) -> SingleCall:
     """Return the partial trace that leaves the `kept` qubits."""
-    return SingleCall("partial_trace", MatrixCall("partial_trace", (kept,)), states=(0,))
+    return SingleCall("partial_trace", MatrixCall("partial_trace", (kept,)), states=1)
 
 
-KRON = SingleCall("kron", MatrixCall("kron"), states=(0, 1))
-CONJUGATE = SingleCall("conjugate", MatrixCall("conjugate"), states=(1,), starts_run=True)
+KRON = SingleCall("kron", MatrixCall("kron"), states=2, starts_run=True)
+CONJUGATE = SingleCall("conjugate", MatrixCall("conjugate"), states=1, starts_run=True)
 EVOLVE = SingleCall(
-    "evolve", MatrixCall("evolve"), (1, 2), starts_run=True, present=operator.itemgetter(0, 1)
+    "evolve", MatrixCall("evolve"), states=2, starts_run=True, present=operator.itemgetter(0, 1)
 )
 WEIGHED_EVOLVE = dataclasses.replace(EVOLVE, present=_present_weight)
 INTERFERE = dataclasses.replace(EVOLVE, name="interfere", present=_present_visibility)
 PURIFY = {
-    kappa: SingleCall("purify", MatrixCall("purify", (kappa,)), states=(0,)) for kappa in KAPPAS
+    kappa: SingleCall("purify", MatrixCall("purify", (kappa,)), states=1, starts_run=True)
+    for kappa in KAPPAS
 }
 PURITY = SingleCall("purity", MatrixCall("purity"))
 EIGVALSH = SingleCall("eigvalsh", MatrixCall("eigvalsh"))

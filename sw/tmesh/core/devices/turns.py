@@ -24,14 +24,14 @@ def take_turns[T: type](cls: T) -> T:
     """
     for name, member in list(vars(cls).items()):
         is_public = inspect.isfunction(member) and not name.startswith("_")
-        if is_public and not hasattr(member, "takes_its_turn"):
+        if is_public and not hasattr(member, "locks_by_itself"):
             setattr(cls, name, _guard_method(member))
     return cls
 
 
-def takes_its_turn[Method: Callable[..., Any]](method: Method) -> Method:
+def locks_by_itself[Method: Callable[..., Any]](method: Method) -> Method:
     """Spare a `method` the wrapper of `take_turns`, which would take a third of a short call."""
-    vars(method)["takes_its_turn"] = True
+    vars(method)["locks_by_itself"] = True
     return method
 
 

@@ -6,9 +6,10 @@ Each device can run them. `model` does so only for what `tmesh.core.tensor.passe
 import functools
 from collections.abc import Sequence
 
-from tmesh.core.numeric import ComplexArray, Q
+from tmesh.core.numeric import ComplexArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden import sized_jacobi
+from tmesh.core.tensor.host import GoldenTensor
 from tmesh.core.tensor.joint import blocks
 from tmesh.core.tensor.joint.states import SIZES
 from tmesh.core.tensor.matrices import FixedMatrices
@@ -19,8 +20,8 @@ from tmesh.core.tensor.passes import Arrays
 class StagedCalls:
     """Checks shapes, and returns each call's results as a list. `TensorEngine` describes them."""
 
-    def __init__(self, matrices: FixedMatrices, q: Q) -> None:
-        self._matrices, self._q = matrices, q
+    def __init__(self, matrices: FixedMatrices, unit: GoldenTensor) -> None:
+        self._matrices, self.unit, self._q = matrices, unit, unit.config.q
 
     def kron(self, a: ComplexArray, b: ComplexArray) -> Arrays:
         left, right = operands.broadcast(

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from tmesh.core.compiler.helpers import COUNT_BITS
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor import results
 from tmesh.support.errors import InvalidInput
@@ -20,12 +21,13 @@ from tmesh.support.errors import InvalidInput
 Shape = tuple[int, ...]
 Arrays = Sequence[npt.NDArray[Any]]
 
-#: The marks of a row: it is in doubt, or has a state whose Bloch vector may need shortening.
+#: The bits of the first two flags of `mark_row`: a row is in doubt, or has a state whose Bloch
+#: vector may need shortening.
 DOUBTFUL, LONG = 1, 2
 
 #: A pass counts its marked rows in these bits. The higher ones count its *suspect* rows, which the
 #: tolerance check must see: an operand may be an earlier result, or the error has no small bound.
-_MARKED = (1 << 32) - 1
+_MARKED = (1 << COUNT_BITS) - 1
 
 #: The bytes of the plans that a core keeps, and roughly those of one plan without its marks.
 _CAPACITY, _PLAN_BYTES = 1 << 20, 1 << 12
@@ -121,8 +123,10 @@ class PassRunner:
             x if x.ndim == 2 else np.broadcast_to(x, marks.shape + x.shape[-2:])[is_doubtful]
             for x in operands
         ]
+        saturations = self._plain.unit.saturations
         with contextlib.suppress(InvalidInput):
             for output, mended in zip(outputs, self._run_plainly(call, rows), strict=True):
                 output[is_doubtful] = mended
             return
+        self._plain.unit.saturations = saturations
         self._run_plainly(call, operands)  # its error has the index in the caller's batch

@@ -40,11 +40,76 @@ def test_each_kind_of_loop_is_refused_at_its_first_wrong_call(loop):
     assert assert_refused_in_time(lambda core: loop(core, TURN, POLARISED.copy()), 4500) < 4500
 
 
-@pytest.mark.parametrize("loop", [loops.exchange_the_roles, loops.step_along_an_array])
-def test_an_unstable_loop_keeps_the_rounding_of_its_first_call(loop):
-    states = np.concatenate([TILTED, tmesh.density([[0.999, 0.01, 0.02], [0.9995, 0, 0.01]])])
-    states[1] = tmesh.density([0.9998, 0.004, 0.01])
-    assert_refused_in_time(lambda core: loop(core, CNOT, states.copy()), 100)
+def test_an_unstable_loop_keeps_the_rounding_of_its_first_call():
+    assert (
+        assert_refused_in_time(lambda core: loops.exchange_the_roles(core, CNOT, TILTED), 99) < 20
+    )
+
+
+def test_a_loop_that_only_purifies_is_refused():
+    core, faint = tmesh.open_core(), tmesh.density([0, 0, 1e-5])
+    with pytest.raises(ToleranceExceeded) as caught:  # noqa: PT012
+        for _ in range(20):
+            faint = core.purify(faint, 2)
+    # Each call doubles artanh of the length, and the core has rounded that to 0.
+    np.testing.assert_allclose(tmesh.bloch(caught.value.result), [0, 0, np.tanh(2**11 * 1e-5)])
+
+
+@pytest.mark.parametrize("count", [1, 200])
+def test_a_result_that_starts_with_half_an_lsb_keeps_its_run(count):
+    core, excess = tmesh.open_core(), 1.4 * 2.0**-16
+    faint = core.purify([np.diag([0.5 + excess, 0.5])] * count, 1)
+    assert faint[0, 0, 0] == 0.5 + 2.0**-17
+    with pytest.raises(ToleranceExceeded) as caught:  # noqa: PT012
+        for _ in range(20):
+            faint = core.purify(faint.copy(), 2)
+    doublings = np.log2(
+        np.arctanh(tmesh.bloch(caught.value.result)[:, 2]) / np.arctanh(excess / (1 + excess))
+    )
+    np.testing.assert_allclose(doublings, np.rint(doublings), atol=1e-6)
+
+
+def collide_by_evolve(core, u, system, fresh):
+    while True:
+        system, _ = core.evolve(u, system, fresh)
+        yield system
+
+
+def collide_in_an_array(core, u, system, fresh):
+    states = np.array([system, fresh])
+    while True:
+        states = core.evolve_pairs(u, states, [(0, 1)])
+        yield states
+        states[1] = fresh
+
+
+@pytest.mark.parametrize("loop", [collide_by_evolve, collide_in_an_array])
+def test_a_fresh_qubit_that_each_call_leaves_unchanged_is_not_taken_for_a_result_alone(loop):
+    """If that qubit came back, it would soon be used up, and the error would stay below 0.01."""
+    work = swap(0.015), *tmesh.density([[0, 0, 0.962], [0, 0, 1]])
+    assert assert_refused_in_time(lambda core: loop(core, *work), 4000) < 4000
+
+
+@pytest.mark.parametrize("count", [30, 3000])
+def test_a_batch_keeps_its_shadows_in_another_order(count):
+    core, rng = tmesh.open_core(), np.random.default_rng(0)
+    exact = states = tmesh.density(rng.uniform(-0.5, 0.5, (count, 3)))
+    turn = expm(7e-6j * np.array([[0, 1], [1, 0]]))
+    whole, pairs = np.linalg.matrix_power(turn, 600), np.arange(count).reshape(-1, 2)
+    with pytest.raises(ToleranceExceeded, match="loop of calls") as caught:  # noqa: PT012
+        for _ in range(20):
+            order = rng.permutation(count)
+            exact = whole @ exact[order] @ whole.conj().T
+            states = core.evolve_pairs(np.kron(turn, turn), states[order], pairs, 600)
+    np.testing.assert_allclose(caught.value.result, exact, atol=1e-9)
+
+
+def test_huge_numbers_are_refused_without_a_warning_and_closing_frees_the_memory():
+    with tmesh.open_core() as core:
+        spins = core.evolve_pairs(CNOT, SPINS, [(0, 1)])
+        with pytest.raises(tmesh.InvalidInput, match="parts from"):
+            core.evolve_pairs(CNOT, [spins[0], np.diag([1e308, 0]), np.diag([1, 1e308])], [(0, 1)])
+    assert not core.tolerance_check._memory._results
 
 
 @pytest.mark.long
@@ -144,7 +209,7 @@ def test_a_large_run_outlasts_small_calls_and_the_memory_stays_bounded():
     for _ in range(60):
         core.evolve_pairs(CNOT, tmesh.density(rng.uniform(-0.5, 0.5, (2000, 3))), pairs)
     kept = core.tolerance_check._memory._results
-    assert sum(len(result.data) for result in kept) < memory.CAPACITY
+    assert sum(len(result.data) for result, *_ in kept) < memory.CAPACITY
 
 
 @pytest.mark.parametrize("limit", [(tolerance, "_MAX_KEPT_BYTES"), (memory, "_NOTES_CAPACITY")])

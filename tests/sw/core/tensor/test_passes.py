@@ -105,3 +105,11 @@ def test_each_operand_broadcasts_over_each_small_batch(name):
         u, a, b = draw_unitaries(rng, *first), draw_states(rng, *first), draw_states(rng, *second)
         x = draw_hermitian(rng, int(np.prod(second)), 4, 0.9).reshape(*second, 4, 4)
         compare_call(name, *{"kron": (a, b), "conjugate": (u, x), "evolve": (u, b, a)}[name])
+
+
+def test_a_refused_step_counts_its_saturations_once():
+    edge, u = np.diag([1.002, -0.002]), [np.eye(4), np.zeros((4, 4))]
+    outcome = attempt(open_model(), "evolve", u, edge, edge)
+    assert outcome == attempt(open_golden(), "evolve", u, edge, edge)
+    assert isinstance(outcome[0], str)
+    assert outcome[1]

@@ -1,8 +1,8 @@
 """The *shadow*: a core's calls in float64, against which its results are checked.
 
 `plain` has them in NumPy, and `tuned` the kernels of those that may be long or repeated. `runs`
-chooses between both. `memory` lets a shadow follow its state through a loop of calls, and
-`distance` compares the results. The shadow's last bits differ between processors.
+chooses between both. `memory` keeps `results`, so that a shadow follows its state through a loop of
+calls, and `distance` compares both. The shadow's last bits differ between processors.
 """
 
 import contextlib

@@ -9,14 +9,22 @@ other shadows, as in a chain that rounding has stalled. The memory then takes th
 """
 
 import collections
-import functools
+import operator
 import weakref
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 
 import numpy as np
 
-from tmesh.core.numeric import ComplexArray, Q
+from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
 from tmesh.core.tensor.passes import Arrays
+from tmesh.core.tensor.shadow.results import (
+    CallShadows,
+    KeptResult,
+    Readings,
+    Snapshot,
+    flatten,
+    hash_matrices,
+)
 
 #: A result is remembered until the later ones take so many bytes, and are more than so many.
 CAPACITY, LATER_RESULTS = 4 << 20, 4
@@ -27,38 +35,10 @@ _NOTES_CAPACITY = 1 << 17
 #: The bytes that a result takes beside its numbers, roughly.
 _OVERHEAD = 512
 
-#: Returns the shadows of all results of a call.
-FindShadows = Callable[[], Arrays]
+#: A result with more bytes is searched, since listing its matrices would take longer.
+_MAX_LISTED_BYTES = 1 << 15
 
-#: A result's array, and its shape and bytes when the call returned it.
-_Snapshot = tuple[weakref.ref[ComplexArray], tuple[int, ...], bytes]
-
-
-class _Result:
-    """A result, by the number of its `call` and by its `slot` among that call's results."""
-
-    def __init__(
-        self, snapshot: _Snapshot, call: int, slot: int, find_shadows: FindShadows
-    ) -> None:
-        self.array, self.shape, self.data = snapshot
-        self.call, self._slot, self._find_shadows = call, slot, find_shadows
-        self.keys: list[Hashable] = [id(self.array()), (slot, self.shape)]
-        self.end = 0  #: the bytes of all results up to this one
-
-    def find_shadows(self) -> ComplexArray:
-        return self._find_shadows()[self._slot]
-
-    @property
-    def states(self) -> ComplexArray:
-        return np.frombuffer(self.data, np.complex128).reshape(self.shape)
-
-    @functools.cached_property
-    def shadows_by_bits(self) -> dict[bytes, ComplexArray]:
-        states, shadows = _flatten(self.states), _flatten(self.find_shadows())
-        if len(states) > 1:
-            order = np.argsort(abs(states - shadows).max(axis=(1, 2)))
-            states, shadows = states[order], shadows[order]
-        return dict(zip(_list_bits(states), shadows, strict=True))
+FindShadows = Callable[[], CallShadows]
 
 
 class ShadowMemory:
@@ -66,30 +46,32 @@ class ShadowMemory:
 
     def __init__(self, q: Q) -> None:
         self._q, self._calls, self._size = q, 0, 0
-        self._results = collections.deque[_Result]()
+        #: Each result, with the bytes of all results up to it, and with its keys in `_known`.
+        self._results = collections.deque[tuple[KeptResult, int, list[Hashable]]]()
         #: The calls that are not yet among those, and the bytes of their first results.
-        self._notes, self._noted = collections.deque[tuple[list[_Snapshot], FindShadows]](), 0
-        #: The last so many of `_results` are not yet known by the bits of their matrices.
+        self._notes, self._noted = collections.deque[tuple[list[Snapshot], FindShadows]](), 0
+        #: Results by the `id` of their array, by their slot and shape, and by a matrix's hash.
+        self._known: dict[Hashable, KeptResult] = {}
+        #: The last so many of `_results` are not yet known by their hashes.
         self._unlisted = 0
-        #: Results by the `id` of their array, by their slot and shape, and by a matrix's bits.
-        self._known: dict[Hashable, _Result] = {}
+        self._large: list[KeptResult] = []
 
     def __reduce__(self) -> tuple[type, tuple[Q]]:
         return ShadowMemory, (self._q,)  # a copy of a core starts its own runs
 
     def remember(self, arrays: Arrays, find_shadows: FindShadows) -> None:
         """Keep the `arrays` that a call returns, with their shadows."""
-        self._add_results([(weakref.ref(x), x.shape, x.tobytes()) for x in arrays], find_shadows)
+        self._add_results(_take_snapshots(arrays), find_shadows)
 
     def note(self, arrays: Arrays, find_shadows: FindShadows) -> None:
         """Do the work of `remember` only at the next `recall`, if that comes soon."""
-        snapshots, notes = [(weakref.ref(x), x.shape, x.tobytes()) for x in arrays], self._notes
         while self._noted > _NOTES_CAPACITY:
-            self._noted -= len(notes.popleft()[0][0][2])
-        notes.append((snapshots, find_shadows))
+            snapshots, _ = self._notes.popleft()
+            self._noted -= len(snapshots[0].data)
+        self._notes.append((_take_snapshots(arrays), find_shadows))
         self._noted += arrays[0].nbytes
 
-    def recall(self, x: ComplexArray, slot: int) -> ComplexArray | None:
+    def recall(self, x: ComplexArray, slot: int) -> Readings | None:
         """Return `x` with the shadow of each matrix that comes back, or None if none does.
 
         `slot` is its place among the call's states.
@@ -105,68 +87,86 @@ class ShadowMemory:
             result = self._known.get((slot, x.shape))
             is_certain = bool(result and result.call == self._calls)
         if result and is_certain and result.data == x.tobytes():
-            return result.find_shadows()
-        if x.size == x.shape[-1] ** 2:
-            result = self._list_results().get(bits := (x + 0).tobytes())
-            return result.shadows_by_bits[bits].reshape(x.shape) if result else None
-        shadows = self._recall_rows(_flatten(x), result, is_certain)
-        return None if shadows is None else shadows.reshape(x.shape)
+            return result.readings
+        with np.errstate(all="ignore"):  # the numbers may not be checked yet
+            readings = self._recall_rows(flatten(x), result, is_certain)
+        return readings and [reading.reshape(x.shape) for reading in readings]
 
     def forget(self, x: ComplexArray, slot: int) -> None:
         """End the run of `x`, so that a new array with the same bits starts without its error."""
-        known = self._list_results()
-        for key in (slot, x.shape), *_list_bits(_flatten(x)):
-            known.pop(key, None)
+        hashes = hash_matrices(flatten(x))
+        self._list_results()
+        for key in (slot, x.shape), *hashes.tolist():
+            self._known.pop(key, None)
+        self._large = [each for each in self._large if not np.isin(hashes, each.hashes).any()]
 
     def _recall_rows(
-        self, given: ComplexArray, likely: _Result | None, is_certain: bool
-    ) -> ComplexArray | None:
+        self, given: ComplexArray, likely: KeptResult | None, is_certain: bool
+    ) -> Readings | None:
         """Recall each matrix. Unless it `is_certain`, a later result overrules the `likely`."""
-        first = given[:, 0, 0].real / self._q.lsb
-        if not (is_open := first == np.rint(first)).any():
-            return None  # a result starts with a multiple of an LSB
-        shadows, calls = given.copy(), np.zeros(len(given), np.int64)
-        if likely and (is_same := (given == _flatten(likely.states)).all(axis=(1, 2))).any():
-            shadows[is_same], calls[is_same] = _flatten(likely.find_shadows())[is_same], likely.call
-            is_open &= ~(is_same & is_certain)
-        if len(rows := np.flatnonzero(is_open)):
-            known = self._list_results()
-            for row, bits in zip(rows.tolist(), _list_bits(given[rows]), strict=True):
-                if (result := known.get(bits)) and result.call > calls[row]:
-                    shadows[row], calls[row] = result.shadows_by_bits[bits], result.call
-        return shadows if calls.any() else None
+        first = given[:, 0, 0].real * (2 / self._q.lsb)
+        if not np.count_nonzero(is_open := first == np.rint(first)):
+            return None  # a result starts with a multiple of half an LSB
+        readings, calls = list[ComplexArray](), np.zeros(len(given), np.int64)
 
-    def _add_results(self, snapshots: list[_Snapshot], find_shadows: FindShadows) -> None:
+        def take(result: KeptResult, rows: IntArray, own: IntArray) -> BoolArray:
+            """Take the shadows in the result's `own` rows for those `rows` that equal them."""
+            is_equal = (given[rows] == result.states[own]).all(axis=(1, 2))
+            if np.count_nonzero(is_equal):
+                while len(readings) < len(result.readings):
+                    readings.append((readings[0] if readings else given).copy())
+                for reading, found in zip(readings, [*result.readings] * 2, strict=False):
+                    reading[rows[is_equal]] = flatten(found)[own[is_equal]]
+                calls[rows[is_equal]] = result.call
+            return is_equal
+
+        if likely and len(given) > 1:
+            rows = np.flatnonzero(is_open)
+            is_open[rows[take(likely, rows, rows) & is_certain]] = False
+        rows = np.flatnonzero(is_open)
+        hashes = hash_matrices(given[rows])
+        for result in self._list_candidates(hashes, given.shape[-1]):
+            if not np.count_nonzero(is_earlier := calls[rows] < result.call):
+                break
+            take(result, rows[is_earlier], result.locate(hashes[is_earlier]))
+        return readings or None
+
+    def _list_candidates(self, hashes: IntArray, size: int) -> Sequence[KeptResult]:
+        """List the results that may have matrices with these `hashes`, from the latest on."""
+        self._list_results()
+        found = {*map(self._known.get, hashes.tolist()), *self._large}
+        results = [result for result in found if result and result.shape[-1] == size]
+        return sorted(results, key=operator.attrgetter("call", "slot"), reverse=True)
+
+    def _list_results(self) -> None:
+        """Let the hashes of all matrices lead to their results. A plain loop never needs that."""
+        for place in range(-min(self._unlisted, len(self._results)), 0):
+            result, _, keys = self._results[place]
+            if len(result.data) <= _MAX_LISTED_BYTES:
+                keys += (hashes := result.hashes.tolist())
+                self._known.update(dict.fromkeys(hashes, result))
+        self._unlisted = 0
+
+    def _add_results(self, snapshots: list[Snapshot], find_shadows: FindShadows) -> None:
         results, known = self._results, self._known
         self._calls += 1
         for slot, snapshot in enumerate(snapshots):
-            result = _Result(snapshot, self._calls, slot, find_shadows)
-            known[result.keys[0]] = known[result.keys[1]] = result
-            result.end = self._size = self._size + 2 * len(result.data) + _OVERHEAD
-            results.append(result)
+            result = KeptResult(snapshot, self._calls, slot, find_shadows)
+            keys: list[Hashable] = [id(result.array()), (slot, result.shape)]
+            known[keys[0]] = known[keys[1]] = result
+            self._size += 2 * len(result.data) + _OVERHEAD
+            results.append((result, self._size, keys))
+            if len(result.data) > _MAX_LISTED_BYTES:
+                self._large.append(result)
         self._unlisted += len(snapshots)
-        while self._size - results[0].end > CAPACITY and len(results) > LATER_RESULTS + 1:
-            oldest = results.popleft()
-            for key in oldest.keys:
+        while self._size - results[0][1] > CAPACITY and len(results) > LATER_RESULTS + 1:
+            oldest, _, keys = results.popleft()
+            for key in keys:
                 if known.get(key) is oldest:
                     del known[key]
-
-    def _list_results(self) -> dict[Hashable, _Result]:
-        """Return `_known` with the bits of all matrices. A plain loop never needs those."""
-        for place in range(-min(self._unlisted, len(self._results)), 0):
-            result = self._results[place]
-            keys = _list_bits(_flatten(result.states))
-            self._known.update(dict.fromkeys(keys, result))
-            result.keys += keys
-        self._unlisted = 0
-        return self._known
+            if self._large[:1] == [oldest]:
+                del self._large[0]
 
 
-def _flatten(x: ComplexArray) -> ComplexArray:
-    return x.reshape(-1, *x.shape[-2:])
-
-
-def _list_bits(x: ComplexArray) -> list[bytes]:
-    """List the bytes of each matrix (m, n, n). Adding 0 turns −0 into 0."""
-    data, size = (x + 0).tobytes(), x.shape[-1] ** 2 * x.itemsize
-    return [data[start : start + size] for start in range(0, len(data), size)]
+def _take_snapshots(arrays: Arrays) -> list[Snapshot]:
+    return [Snapshot(weakref.ref(x), x.shape, x.tobytes()) for x in arrays]

@@ -69,19 +69,6 @@ class Shadow:
         return self.run_call(_CONJUGATE, [_multiply_gates(gates, count_qubits(x.shape[-1])), x])[0]
 
 
-class DeferredShadows:
-    """A function that returns the shadows of a call. It computes them at its first use."""
-
-    def __init__(self, shadow: Shadow, call: MatrixCall, operands: Arrays) -> None:
-        self._work, self._results = (shadow, call, operands), list[ComplexArray]()
-
-    def __call__(self) -> Arrays:
-        if not self._results:
-            shadow, call, operands = self._work
-            self._results += shadow.run_call(call, operands)
-        return self._results
-
-
 def _multiply_gates(gates: GateOperand, qubits: int) -> ComplexArray:
     circuit = gates.matrices.array, gates.pairs, qubits
     is_long = len(gates.pairs) > FEW_MATRICES

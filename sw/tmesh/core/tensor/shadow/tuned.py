@@ -93,7 +93,7 @@ def run_steps(
     if qubits == 2 and (len(operators) > 1 or count * repeats > SHORT_SWEEPS):
         _run_pairs(operators, groups, stretches, *tables)
         return evolved
-    kernel, table = _build_table_steps(qubits), _tabulate(operators.tobytes(), qubits)
+    kernel, table = _build_table_steps(qubits), _build_table(operators.tobytes(), qubits)
     for number, stretch in enumerate(stretches):
         is_long = stretch * count * len(table) > _PRODUCTS_PER_CALL >> 6
         kernel(number, stretch, count, groups, table, len(rows), *tables, is_long=is_long)
@@ -108,7 +108,7 @@ def _run_pairs(
     schedule, parts = plan_schedule(groups, len(rows)), operators.reshape(-1, 16).view(np.float64)
     kernel = _build_pair_steps(pairs.choose_pattern(parts), is_shared=len(parts) == 1)
     if len(parts) == 1:
-        effect = _tabulate(operators.tobytes(), 2).ravel()
+        effect = _build_table(operators.tobytes(), 2).ravel()
     else:
         effect = pairs.group_operators(parts, schedule)
     _read_rows(states, rows)
@@ -119,7 +119,7 @@ def _run_pairs(
 
 
 @functools.lru_cache(8)
-def _tabulate(data: bytes, qubits: int) -> FloatArray:
+def _build_table(data: bytes, qubits: int) -> FloatArray:
     """Return the table of an operator U. For a product P and an observable A, that is Tr U†AU P."""
     size = 1 << qubits
     u = np.frombuffer(data, np.complex128).reshape(size, size)
@@ -204,7 +204,7 @@ def _look_up_step(
 ) -> list[list[Real]]:
     """Return the Bloch vectors after a step, without the entries that the `pattern` keeps zero."""
     example = np.cos(np.arange(32) ** 2) * pairs.PATTERNS[pattern]
-    is_used = _tabulate(example.tobytes(), 2) != 0
+    is_used = _build_table(example.tobytes(), 2) != 0
     products = [p * q for p in (*a, 1.0) for q in (*b, 1.0)]
     sums = [
         formulas.add_products(

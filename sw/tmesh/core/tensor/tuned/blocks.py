@@ -9,7 +9,7 @@ from typing import Any
 from llvmlite import ir
 
 from tmesh.core.compiler.emitting import FLOAT, INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.tracing import COUNT_BITS
+from tmesh.core.compiler.helpers import COUNT_BITS
 from tmesh.core.tensor.joint.states import SIZES
 from tmesh.core.tensor.tuned.screening import MARGIN
 
@@ -89,7 +89,7 @@ class _Counts:
         self._marks[row] = mark = _count(~is_safe)
         self._sum[0] += mark
         for x in operands:
-            first = x.load(0) * self._one
+            first = x.load(0) * self._one * 2
             self._sum[0] += _count(~(abs(first - round(first)) > 0)) << COUNT_BITS
 
 

@@ -10,8 +10,8 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.compiler.emitting import INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
+from tmesh.core.compiler.helpers import COUNT_BITS, allocate_aligned
+from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.fixed import SLACK
 from tmesh.core.tensor.golden.joint import Gates, Pair

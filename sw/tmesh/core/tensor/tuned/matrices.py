@@ -124,6 +124,6 @@ def purity(one: Real, a_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real
 
 
 def _is_rounded(row: BatchRow, n: int, one: Real) -> Real:
-    """Tell whether an n×n matrix starts with a multiple of an LSB, as each result does."""
-    first = row.read(2 * n * n)[0] * one
+    """Tell whether an n×n matrix starts with a multiple of half an LSB, as each result does."""
+    first = row.read(2 * n * n)[0] * (2 * one)
     return abs(first - np.rint(first)) <= 0

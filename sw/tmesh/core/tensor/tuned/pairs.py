@@ -12,8 +12,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, BatchRow, Real, RowKernel
+from tmesh.core.compiler.helpers import COUNT_BITS, allocate_aligned
+from tmesh.core.compiler.tracing import GROUP, BatchRow, Real, RowKernel
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.tuned import formulas
 from tmesh.core.tensor.tuned.formulas import ZERO, ComplexLanes, Matrix, read_matrix

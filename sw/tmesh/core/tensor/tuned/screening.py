@@ -1,8 +1,8 @@
 """Formulas that check and round operands in the same pass over a batch that uses them.
 
-These checks only accept. A pass marks each row that it doubts, and `run_pass` hands those rows to
-the exact checks of `tmesh.core.tensor.operands`. If they raise no error, the pass's results stand.
-In the same way, `tmesh.core.tensor.results` corrects only the states that a pass marks.
+These checks only accept. A pass marks each row that it doubts. If it only rounds, `run_pass` hands
+those rows to the exact checks of `tmesh.core.tensor.operands`. If they raise no error, its results
+stand. `tmesh.core.tensor.passes` does the same for the passes that compute a whole call.
 
 As in `tmesh.core.tensor.tuned.formulas`, numbers count steps of their format, and `one` is 2^f. NaN
 fails every comparison, so it makes a row doubtful.
@@ -189,7 +189,7 @@ def read_state(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
 def write_state(row: BatchRow, rho: Matrix, one: Real) -> Real:
     """Write a qubit's state as `results.states` returns it, unless that might shorten it.
 
-    Returns whether the row still needs `correct_states`.
+    Returns whether the row still needs that function.
     """
     (top, across), (_, bottom) = rho
     half, radius = (top.re - bottom.re) * 0.5, one / 2 + TOLERANCE

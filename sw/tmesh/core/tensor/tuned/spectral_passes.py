@@ -11,7 +11,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.compiler.tracing import COUNT_BITS, BatchRow, Real, RowKernel, map_block
+from tmesh.core.compiler.helpers import COUNT_BITS
+from tmesh.core.compiler.tracing import BatchRow, Real, RowKernel, map_block
 from tmesh.core.numeric import ComplexArray
 from tmesh.core.tensor.operands import Rule, check_hermitian, check_state
 from tmesh.core.tensor.passes import DOUBTFUL
