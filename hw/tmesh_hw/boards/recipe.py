@@ -59,7 +59,7 @@ def build_engine(
     ----------
     clock_hz: the engine's clock. An ECP5 makes it by a PLL; any other FPGA needs its oscillator's.
     uart: the number of the platform's resource ``uart``, whose pins `rx` and `tx` lead to the host.
-    baud: the rate of that line. `clock_hz` must be within 2 % of a multiple of it.
+    baud: the rate of that line. `clock_hz / baud` must be within 2 % of an integer of at least 8.
     leds: whether the platform's LEDs show clock, link and traffic.
     seed: the seed of the placement.
     folder: the folder below which the files are written.
@@ -101,7 +101,7 @@ def _describe_board(platform: Platform, clock_hz: float, uart: int, baud: int) -
     if board.divisor < MIN_DIVISOR or abs(cycles / board.divisor - 1) > MAX_BAUD_ERROR:
         raise InvalidInput(
             f"clock_hz / baud must be within {MAX_BAUD_ERROR:.0%} of an integer of at least "
-            f"{MIN_DIVISOR}, not {cycles:.2f}"
+            f"{MIN_DIVISOR}, not {cycles:.2f}; choose a lower baud, or another clock"
         )
     if not device.endswith("-25F"):
         return board
