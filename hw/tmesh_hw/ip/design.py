@@ -3,7 +3,7 @@
 import dataclasses
 import hashlib
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.core.config import CoreConfig
@@ -101,7 +101,8 @@ def write(design: Design, folder: str | Path, force: bool = False) -> list[Path]
     """Write the module and its companion files into `folder`. Return their paths, Verilog first.
 
     Without `force`, it raises `InvalidInput` if that would replace other files than an earlier
-    export, or an export whose Verilog was edited.
+    export, or an export whose Verilog was edited. It also does if a file that describes the earlier
+    module would remain, such as a C header beside a bare block. No file is ever deleted.
     """
     design = dataclasses.replace(design, made_of=flatten_description(design.made_of))
     texts = {
@@ -109,15 +110,36 @@ def write(design: Design, folder: str | Path, force: bool = False) -> list[Path]
         for suffix, describe in FILES.items()
         if (text := describe(design))
     }
+    source = Path(folder, f"{design.name}.v")
     taken = next(filter(os.path.isfile, texts), None)
-    if taken and not force and not _is_unedited(Path(folder, f"{design.name}.v")):
+    if taken and not force and not _is_unedited(source):
         raise InvalidInput(
             f"{taken}: it exists, and is not part of an unedited export; give another --name or "
             "--folder, or --force"
         )
+    if taken and not force and (stale := _find_stale_files(source, texts)):
+        raise InvalidInput(
+            f"{', '.join(map(str, stale))}: left by an earlier export, and wrong for this one; "
+            "delete that export, give another --name or --folder, or keep them with --force"
+        )
     for path, text in texts.items():
         write_text(path, text)
     return list(texts)
+
+
+def _find_stale_files(source: Path, replaced: Container[Path]) -> list[Path]:
+    """List the files that describe the exported module in `source`, and are not `replaced`.
+
+    Such a file quotes the description in the module's first line, which a user's own file does not.
+    """
+    with named(source):
+        made_of = source.read_bytes().splitlines()[0].partition(b": ")[2]
+    stale = []
+    for path in (source.with_suffix(f".{suffix}") for suffix in FILES):
+        with named(path):
+            if made_of and path not in replaced and path.is_file() and made_of in path.read_bytes():
+                stale.append(path)
+    return stale
 
 
 def _is_unedited(path: Path) -> bool:

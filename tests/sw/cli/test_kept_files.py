@@ -121,3 +121,13 @@ def test_an_export_replaces_only_an_unedited_export(capsys):
     assert main([*command.split(), "--beat=32"]) == 0
     Path("top.v").write_text(Path("top.v").read_text() + "// my change\n")
     check_kept(command, "top.v", "not part of an unedited export", capsys)
+
+
+def test_a_bare_export_is_refused_beside_the_header_of_an_earlier_one(capsys):
+    command = "verilog tensor-partial-trace --folder . --name top"
+    assert main(command.split()) == 0
+    check_kept(f"{command} --bare", "top.v", "top.py, top.h: left by an earlier export", capsys)
+    assert main([*command.split(), "--bare", "--force"]) == 0
+    assert Path("top.h").exists()
+    Path("top.py").write_text("print('mine')\n")
+    assert main([*command.split(), "--bare"]) == 0
