@@ -149,9 +149,13 @@ def library() -> Iterator[str]:
     text = Path(__file__).with_name("library.md").read_text(encoding="utf-8")
     yield "".join(text.partition("## The blocks\n")[:2])
     yield "Import them from `tmesh_hw.tensor`. Each block's method `model` gives its exact bits."
+    yield "Parameters are passed by keyword, and those without a default are required."
     for block, model in BLOCKS.items():
         file = f"{block.__module__.rpartition('.')[2]}.py"
+        signature = str(inspect.signature(block.__init__)).replace("self, ", "")
+        signature = signature.removesuffix(" -> None")
         yield f"\n### {block.__name__}\n"
+        yield f"`{block.__name__}{signature}`\n"
         yield f"- Source: [`{file}`](../hw/tmesh_hw/tensor/{file})"
         yield f"- Golden model: [`{model}`](../sw/tmesh/core/tensor/golden/{model})"
         yield f"- cocotb bench: [`{file}`](../sim/tmesh_sim/benches/tensor/{file})\n"
