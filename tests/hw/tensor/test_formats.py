@@ -10,6 +10,7 @@ from amaranth.sim import Simulator
 
 from tmesh.core.tensor.golden import bounds, fixed
 from tmesh.core.tensor.golden.quads import pack_hermitian
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace, TensorStep
 from tmesh_hw.vendor import use_vendor_cells
 from tmesh_sim import operands
@@ -94,3 +95,15 @@ def test_the_widest_format_saturates_where_int64_would_wrap():
     result = fixed.normalise(y, f)
     assert result.saturated
     assert result.states[0, 0, 1, 0] > 0
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("u", np.eye(4)), ("u", np.eye(4, dtype=int)), ("a", [0.5, 0.5, 0, 0]), ("b", [1, 0, 0])],
+)
+def test_the_model_of_a_step_names_a_bad_argument(name, value):
+    qubit = [2**14, 0, 0, 0]
+    step, good = TensorStep(interval=16, f=14), {"u": fixed.identity(4, 14), "a": qubit, "b": qubit}
+    assert not step.model(**good).saturated
+    with pytest.raises(InvalidInput, match=f"^{name} must be integers"):
+        step.model(**good | {name: value})
