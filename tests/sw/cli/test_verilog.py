@@ -60,6 +60,8 @@ def test_make_verilog_leaves_the_default_to_the_command(variable, arguments):
         (["tensor-mac", "--part=k26"], "part: only an engine has one"),
         (["tensor-mac interval=3"], "interval must be one of"),
         (["tensor-partial-trace keep=0"], "is no parameter; it has f"),
+        (["tensor-partial-trace f=12 f=14"], "'f' is given twice"),
+        (["tensor-step", "f=12"], "(f=12); quote a block with its parameters"),
     ],
 )
 def test_a_bad_export_of_a_tensor_block_gets_one_line(arguments, error, tmp_path, capsys):
