@@ -37,6 +37,7 @@ _CELLS = """\
 
 The module instantiates the ECP5's multipliers or block RAMs, with their registers.
 `{name}.cells.sv` has T-MESH's models of them, after Lattice's documents, for simulation only.
+They are SystemVerilog, so Icarus needs the option `-g2012`.
 nextpnr does not time the inside of a multiplier. Without a test on a board, stay below 150 MHz at
 speed grade 6, and 200 MHz at grade 8. Yosys's abc9 can crash on these cells, so synthesise with:
 
