@@ -31,12 +31,10 @@ def find_excess(call: str, returned: Any, expected: Any, tolerance: float) -> Di
             distances += _measure_matrices(result - shadow, shadow, call, tolerance)
         else:
             distances.append((abs(result - shadow).max(initial=0), "difference"))
-    excesses = [
-        (math.inf if math.isnan(distance) else distance, measure)
-        for distance, measure in distances
-        if not distance <= tolerance
-    ]
-    return max(excesses, default=None)
+    if not distances:
+        return None
+    distance, measure = max((math.inf if math.isnan(x) else x, name) for x, name in distances)
+    return (distance, measure) if distance > tolerance else None
 
 
 def _measure_matrices(

@@ -24,6 +24,7 @@ from tmesh.core.tensor.shadow.results import (
     Snapshot,
     flatten,
     hash_matrices,
+    list_bits,
 )
 
 #: A result is remembered until the later ones take so many bytes, and are more than so many.
@@ -50,9 +51,9 @@ class ShadowMemory:
         self._results = collections.deque[tuple[KeptResult, int, list[Hashable]]]()
         #: The calls that are not yet among those, and the bytes of their first results.
         self._notes, self._noted = collections.deque[tuple[list[Snapshot], FindShadows]](), 0
-        #: Results by the `id` of their array, by their slot and shape, and by a matrix's hash.
+        #: Results by the `id` of their array, by their slot and shape, and by a matrix's bits.
         self._known: dict[Hashable, KeptResult] = {}
-        #: The last so many of `_results` are not yet known by their hashes.
+        #: The last so many of `_results` are not yet known by their bits.
         self._unlisted = 0
         self._large: list[KeptResult] = []
 
@@ -67,7 +68,7 @@ class ShadowMemory:
         """Do the work of `remember` only at the next `recall`, if that comes soon."""
         while self._noted > _NOTES_CAPACITY:
             snapshots, _ = self._notes.popleft()
-            self._noted -= len(snapshots[0].data)
+            self._noted -= len(snapshots[0][-1])
         self._notes.append((_take_snapshots(arrays), find_shadows))
         self._noted += arrays[0].nbytes
 
@@ -88,16 +89,19 @@ class ShadowMemory:
             is_certain = bool(result and result.call == self._calls)
         if result and is_certain and result.data == x.tobytes():
             return result.readings
+        if x.size == x.shape[-1] ** 2 and not self._large:  # one look-up is enough
+            owner = self._list_results().get(list_bits(x)[0])
+            if not owner or owner.shape == x.shape:
+                return owner.readings if owner else None
         with np.errstate(all="ignore"):  # the numbers may not be checked yet
             readings = self._recall_rows(flatten(x), result, is_certain)
         return readings and [reading.reshape(x.shape) for reading in readings]
 
     def forget(self, x: ComplexArray, slot: int) -> None:
         """End the run of `x`, so that a new array with the same bits starts without its error."""
-        hashes = hash_matrices(flatten(x))
-        self._list_results()
-        for key in (slot, x.shape), *hashes.tolist():
-            self._known.pop(key, None)
+        known, hashes = self._list_results(), hash_matrices(flatten(x))
+        for key in (slot, x.shape), *list_bits(x):
+            known.pop(key, None)
         self._large = [each for each in self._large if not np.isin(hashes, each.hashes).any()]
 
     def _recall_rows(
@@ -124,28 +128,30 @@ class ShadowMemory:
             rows = np.flatnonzero(is_open)
             is_open[rows[take(likely, rows, rows) & is_certain]] = False
         rows = np.flatnonzero(is_open)
-        hashes = hash_matrices(given[rows])
-        for result in self._list_candidates(hashes, given.shape[-1]):
+        candidates = self._list_candidates(given[rows]) if len(rows) else []
+        hashes = hash_matrices(given[rows]) if candidates else rows
+        for result in candidates:
             if not np.count_nonzero(is_earlier := calls[rows] < result.call):
                 break
             take(result, rows[is_earlier], result.locate(hashes[is_earlier]))
         return readings or None
 
-    def _list_candidates(self, hashes: IntArray, size: int) -> Sequence[KeptResult]:
-        """List the results that may have matrices with these `hashes`, from the latest on."""
-        self._list_results()
-        found = {*map(self._known.get, hashes.tolist()), *self._large}
-        results = [result for result in found if result and result.shape[-1] == size]
+    def _list_candidates(self, x: ComplexArray) -> Sequence[KeptResult]:
+        """List the results that may have any of the matrices `x`, from the latest on."""
+        found = {*map(self._list_results().get, list_bits(x)), *self._large}
+        results = [result for result in found if result and result.shape[-1] == x.shape[-1]]
         return sorted(results, key=operator.attrgetter("call", "slot"), reverse=True)
 
-    def _list_results(self) -> None:
-        """Let the hashes of all matrices lead to their results. A plain loop never needs that."""
+    def _list_results(self) -> dict[Hashable, KeptResult]:
+        """Return `_known` with the bits of all small results. A plain loop never needs those."""
         for place in range(-min(self._unlisted, len(self._results)), 0):
             result, _, keys = self._results[place]
             if len(result.data) <= _MAX_LISTED_BYTES:
-                keys += (hashes := result.hashes.tolist())
-                self._known.update(dict.fromkeys(hashes, result))
+                for bits in list_bits(np.ndarray(result.shape, np.complex128, result.data)):
+                    self._known[bits] = result
+                    keys.append(bits)
         self._unlisted = 0
+        return self._known
 
     def _add_results(self, snapshots: list[Snapshot], find_shadows: FindShadows) -> None:
         results, known = self._results, self._known
@@ -169,4 +175,4 @@ class ShadowMemory:
 
 
 def _take_snapshots(arrays: Arrays) -> list[Snapshot]:
-    return [Snapshot(weakref.ref(x), x.shape, x.tobytes()) for x in arrays]
+    return [(weakref.ref(x), x.shape, x.tobytes()) for x in arrays]

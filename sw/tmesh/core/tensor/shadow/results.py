@@ -22,20 +22,15 @@ Readings = Sequence[ComplexArray]
 #: Each entry of a result is a multiple of this, also in a joint state of six qubits.
 _GRAIN = 2.0**-24
 
+#: An array, and its shape and bytes when a call returned it.
+Snapshot = tuple[weakref.ref[ComplexArray], tuple[int, ...], bytes]
+
 
 class CallShadows(NamedTuple):
     """The shadows of all results of a call."""
 
     starts: Arrays  #: the call's states in the last reading
     readings: Sequence[Arrays]  #: the results in each reading
-
-
-class Snapshot(NamedTuple):
-    """An array, and its shape and bytes when a call returned it."""
-
-    array: weakref.ref[ComplexArray]
-    shape: tuple[int, ...]
-    data: bytes
 
 
 class KeptResult:
@@ -46,11 +41,12 @@ class KeptResult:
     ) -> None:
         self.array, self.shape, self.data = snapshot
         self.call, self.slot, self._find_shadows = call, slot, find_shadows
+        self.is_single = len(self.data) == 16 * self.shape[-1] ** 2
 
     @property
     def states(self) -> ComplexArray:
         """The matrices (m, n, n)."""
-        return np.frombuffer(self.data, np.complex128).reshape(-1, *self.shape[-2:])
+        return flatten(np.ndarray(self.shape, np.complex128, self.data))
 
     @functools.cached_property
     def hashes(self) -> IntArray:
@@ -62,10 +58,13 @@ class KeptResult:
         """The shadows, in the result's shape."""
         starts, by_reading = self._find_shadows()
         readings, start = [results[self.slot] for results in by_reading], starts[self.slot]
-        if start.shape[-1] != self.shape[-1]:
-            return readings
-        states = self.states.reshape(self.shape)
-        if not np.count_nonzero(start[..., 0, 0] == states[..., 0, 0]):  # this is far quicker
+        states = np.ndarray(self.shape, np.complex128, self.data)
+        # A look at the first entries settles most results, and far sooner.
+        if start.shape[-1] != self.shape[-1] or (
+            start.item(0) != states.item(0)
+            if self.is_single
+            else not np.count_nonzero(start[..., 0, 0] == states[..., 0, 0])
+        ):
             return readings
         is_unchanged = (start == states).all(axis=(-2, -1), keepdims=True)
         second = np.where(is_unchanged, states, readings[-1])
@@ -73,7 +72,7 @@ class KeptResult:
 
     def locate(self, hashes: IntArray) -> IntArray:
         """Return the row with each of `hashes`, or any row. Of several, take the worst one."""
-        if len(self.hashes) == 1 or not len(rows := np.flatnonzero(np.isin(self.hashes, hashes))):
+        if self.is_single or not len(rows := np.flatnonzero(np.isin(self.hashes, hashes))):
             return np.zeros(len(hashes), np.int64)
         errors = self.states[rows] - flatten(self.readings[0])[rows]
         rows = rows[np.lexsort((abs(errors).max(axis=(1, 2)), self.hashes[rows]))]
@@ -83,6 +82,14 @@ class KeptResult:
 def flatten(x: ComplexArray) -> ComplexArray:
     """View matrices (..., n, n) as (m, n, n)."""
     return x.reshape(-1, *x.shape[-2:])
+
+
+def list_bits(x: ComplexArray) -> list[bytes]:
+    """List the bytes of each of the matrices (..., n, n). Adding 0 turns −0 into 0."""
+    data, size = (x + 0j).tobytes(), x.shape[-1] ** 2 * x.itemsize
+    if len(data) == size:
+        return [data]
+    return [data[start : start + size] for start in range(0, len(data), size)]
 
 
 def hash_matrices(x: ComplexArray) -> IntArray:
