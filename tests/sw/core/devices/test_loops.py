@@ -69,25 +69,23 @@ def test_a_result_that_starts_with_half_an_lsb_keeps_its_run(count):
     np.testing.assert_allclose(doublings, np.rint(doublings), atol=1e-6)
 
 
-def collide_by_evolve(core, u, system, fresh):
-    while True:
-        system, _ = core.evolve(u, system, fresh)
-        yield system
-
-
-def collide_in_an_array(core, u, system, fresh):
-    states = np.array([system, fresh])
-    while True:
-        states = core.evolve_pairs(u, states, [(0, 1)])
-        yield states
-        states[1] = fresh
-
-
-@pytest.mark.parametrize("loop", [collide_by_evolve, collide_in_an_array])
-def test_a_fresh_qubit_that_each_call_leaves_unchanged_is_not_taken_for_a_result_alone(loop):
+@pytest.mark.parametrize("count", [1, 2])
+def test_the_fresh_qubit_of_each_collision_is_not_taken_for_a_result(count):
     """If that qubit came back, it would soon be used up, and the error would stay below 0.01."""
-    work = swap(0.015), *tmesh.density([[0, 0, 0.962], [0, 0, 1]])
-    assert assert_refused_in_time(lambda core: loop(core, *work), 4000) < 4000
+
+    def collide(core):
+        system = tmesh.density([[0, 0, 0.962]] * count)
+        while True:
+            system, _ = core.evolve(swap(0.015), system, np.diag([1, 0]))
+            yield system
+
+    assert assert_refused_in_time(collide, 4000) < 4000
+
+
+@pytest.mark.parametrize("loop", [loops.step_one_pair, loops.sweep_two_swarms])
+def test_a_state_that_stalls_from_the_start_still_comes_back(loop):
+    spins = tmesh.density([[0, 0, 0.06], [0, 0, 0], [0, 0, 0.3], [0, 0, 0.29]])
+    assert assert_refused_in_time(lambda core: loop(core, swap(0.012), spins), 4500) < 4500
 
 
 @pytest.mark.parametrize("count", [30, 3000])

@@ -6,6 +6,10 @@ other shadows, as in a chain that rounding has stalled. The memory then takes th
 1. the state in the same place, if the operand is a result's own array;
 2. else one of the latest result that has these bits: that in the same place, if the result has the
    operand's shape, or else that with the greatest error.
+
+A caller that passes one result's own array, but not that of the call's other state, has dropped the
+other result. If that has the bits with which it entered its call, the operand is thus the caller's
+original again, such as the fresh qubit of each collision.
 """
 
 import collections
@@ -15,12 +19,11 @@ from collections.abc import Callable, Hashable, Sequence
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
+from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor.passes import Arrays
 from tmesh.core.tensor.shadow.results import (
     CallShadows,
     KeptResult,
-    Readings,
     Snapshot,
     flatten,
     hash_matrices,
@@ -72,30 +75,20 @@ class ShadowMemory:
         self._notes.append((_take_snapshots(arrays), find_shadows))
         self._noted += arrays[0].nbytes
 
-    def recall(self, x: ComplexArray, slot: int) -> Readings | None:
-        """Return `x` with the shadow of each matrix that comes back, or None if none does.
+    def recall(self, states: Arrays) -> list[ComplexArray | None]:
+        """Return a call's `states` with the shadow of each matrix that comes back.
 
-        `slot` is its place among the call's states.
+        An array in which none does is None.
         """
         while self._notes:
             self._add_results(*self._notes.popleft())
         self._noted = 0
-        if not self._results:
-            return None
-        result = self._known.get(id(x))
-        is_certain = bool(result and result.array() is x and result.shape == x.shape)
-        if not is_certain:
-            result = self._known.get((slot, x.shape))
-            is_certain = bool(result and result.call == self._calls)
-        if result and is_certain and result.data == x.tobytes():
-            return result.readings
-        if x.size == x.shape[-1] ** 2 and not self._large:  # one look-up is enough
-            owner = self._list_results().get(list_bits(x)[0])
-            if not owner or owner.shape == x.shape:
-                return owner.readings if owner else None
-        with np.errstate(all="ignore"):  # the numbers may not be checked yet
-            readings = self._recall_rows(flatten(x), result, is_certain)
-        return readings and [reading.reshape(x.shape) for reading in readings]
+        owners = [self._find_owner(x) for x in states]
+        has_owner = any(owners)
+        return [
+            self._recall_array(x, slot, owner, renews=has_owner and not owner)
+            for slot, (x, owner) in enumerate(zip(states, owners, strict=True))
+        ]
 
     def forget(self, x: ComplexArray, slot: int) -> None:
         """End the run of `x`, so that a new array with the same bits starts without its error."""
@@ -104,37 +97,53 @@ class ShadowMemory:
             known.pop(key, None)
         self._large = [each for each in self._large if not np.isin(hashes, each.hashes).any()]
 
+    def _find_owner(self, x: ComplexArray) -> KeptResult | None:
+        result = self._known.get(id(x))
+        return result if result and result.array() is x and result.shape == x.shape else None
+
+    def _recall_array(
+        self, x: ComplexArray, slot: int, owner: KeptResult | None, *, renews: bool
+    ) -> ComplexArray | None:
+        if not self._results:
+            return None
+        likely = owner or self._known.get((slot, x.shape))
+        is_certain = bool(owner or (likely and likely.call == self._calls))
+        if likely and is_certain and likely.data == x.tobytes():
+            return likely.find_shadows(renews_unchanged=renews)
+        if x.size == x.shape[-1] ** 2 and not self._large:  # one look-up is enough
+            result = self._list_results().get(list_bits(x)[0])
+            if not result or result.shape == x.shape:
+                return result.find_shadows(renews_unchanged=renews) if result else None
+        with np.errstate(all="ignore"):  # the numbers may not be checked yet
+            shadows = self._recall_rows(flatten(x), likely, is_certain, renews)
+        return None if shadows is None else shadows.reshape(x.shape)
+
     def _recall_rows(
-        self, given: ComplexArray, likely: KeptResult | None, is_certain: bool
-    ) -> Readings | None:
+        self, given: ComplexArray, likely: KeptResult | None, is_certain: bool, renews: bool
+    ) -> ComplexArray | None:
         """Recall each matrix. Unless it `is_certain`, a later result overrules the `likely`."""
         first = given[:, 0, 0].real * (2 / self._q.lsb)
-        if not np.count_nonzero(is_open := first == np.rint(first)):
+        if not len(rows := np.flatnonzero(first == np.rint(first))):
             return None  # a result starts with a multiple of half an LSB
-        readings, calls = list[ComplexArray](), np.zeros(len(given), np.int64)
+        shadows, calls = given.copy(), np.zeros(len(given), np.int64)
 
-        def take(result: KeptResult, rows: IntArray, own: IntArray) -> BoolArray:
+        def take(result: KeptResult, rows: IntArray, own: IntArray) -> None:
             """Take the shadows in the result's `own` rows for those `rows` that equal them."""
             is_equal = (given[rows] == result.states[own]).all(axis=(1, 2))
             if np.count_nonzero(is_equal):
-                while len(readings) < len(result.readings):
-                    readings.append((readings[0] if readings else given).copy())
-                for reading, found in zip(readings, [*result.readings] * 2, strict=False):
-                    reading[rows[is_equal]] = flatten(found)[own[is_equal]]
-                calls[rows[is_equal]] = result.call
-            return is_equal
+                found = flatten(result.find_shadows(renews_unchanged=renews))
+                shadows[rows[is_equal]], calls[rows[is_equal]] = found[own[is_equal]], result.call
 
-        if likely and len(given) > 1:
-            rows = np.flatnonzero(is_open)
-            is_open[rows[take(likely, rows, rows) & is_certain]] = False
-        rows = np.flatnonzero(is_open)
+        if likely:
+            take(likely, rows, rows)
+            rows = rows[calls[rows] == 0] if is_certain else rows
         candidates = self._list_candidates(given[rows]) if len(rows) else []
         hashes = hash_matrices(given[rows]) if candidates else rows
         for result in candidates:
             if not np.count_nonzero(is_earlier := calls[rows] < result.call):
                 break
             take(result, rows[is_earlier], result.locate(hashes[is_earlier]))
-        return readings or None
+        return shadows if np.count_nonzero(calls) else None
 
     def _list_candidates(self, x: ComplexArray) -> Sequence[KeptResult]:
         """List the results that may have any of the matrices `x`, from the latest on."""

@@ -1,23 +1,14 @@
-"""A result that a core remembers, with the *readings* of its shadow.
-
-If a call leaves a state's bits as they were, the next call cannot tell that result from the
-caller's original, such as the fresh qubit of each collision. The result then has two readings. In
-the first, each state comes back. In the second, such a state is new each time. A run must pass in
-both.
-"""
+"""A result that a core remembers, with its shadow."""
 
 import functools
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import NamedTuple
 
 import numpy as np
 
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.passes import Arrays
-
-#: The shadows of some states: one array, or two if their readings differ.
-Readings = Sequence[ComplexArray]
 
 #: Each entry of a result is a multiple of this, also in a joint state of six qubits.
 _GRAIN = 2.0**-24
@@ -27,10 +18,10 @@ Snapshot = tuple[weakref.ref[ComplexArray], tuple[int, ...], bytes]
 
 
 class CallShadows(NamedTuple):
-    """The shadows of all results of a call."""
+    """The shadows of a call."""
 
-    starts: Arrays  #: the call's states in the last reading
-    readings: Sequence[Arrays]  #: the results in each reading
+    starts: Arrays  #: of the states of a single call; empty for another call
+    results: Arrays
 
 
 class KeptResult:
@@ -41,7 +32,6 @@ class KeptResult:
     ) -> None:
         self.array, self.shape, self.data = snapshot
         self.call, self.slot, self._find_shadows = call, slot, find_shadows
-        self.is_single = len(self.data) == 16 * self.shape[-1] ** 2
 
     @property
     def states(self) -> ComplexArray:
@@ -54,27 +44,25 @@ class KeptResult:
         return hash_matrices(self.states)
 
     @functools.cached_property
-    def readings(self) -> Readings:
-        """The shadows, in the result's shape."""
-        starts, by_reading = self._find_shadows()
-        readings, start = [results[self.slot] for results in by_reading], starts[self.slot]
-        states = np.ndarray(self.shape, np.complex128, self.data)
-        # A look at the first entries settles most results, and far sooner.
-        if start.shape[-1] != self.shape[-1] or (
-            start.item(0) != states.item(0)
-            if self.is_single
-            else not np.count_nonzero(start[..., 0, 0] == states[..., 0, 0])
-        ):
-            return readings
-        is_unchanged = (start == states).all(axis=(-2, -1), keepdims=True)
-        second = np.where(is_unchanged, states, readings[-1])
-        return readings[:1] if np.array_equal(second, readings[0]) else [readings[0], second]
+    def _shadows(self) -> CallShadows:
+        return self._find_shadows()
+
+    def find_shadows(self, *, renews_unchanged: bool = False) -> ComplexArray:
+        """Return the shadows, in the result's shape.
+
+        With `renews_unchanged`, a state is its own shadow if it entered the call with these bits.
+        """
+        shadows, starts = self._shadows.results[self.slot], self._shadows.starts
+        if not (renews_unchanged and starts and starts[self.slot].shape[-1] == self.shape[-1]):
+            return shadows
+        start, states = starts[self.slot], self.states.reshape(self.shape)
+        return np.where((start == states).all(axis=(-2, -1), keepdims=True), states, shadows)
 
     def locate(self, hashes: IntArray) -> IntArray:
         """Return the row with each of `hashes`, or any row. Of several, take the worst one."""
-        if self.is_single or not len(rows := np.flatnonzero(np.isin(self.hashes, hashes))):
+        if len(self.hashes) == 1 or not len(rows := np.flatnonzero(np.isin(self.hashes, hashes))):
             return np.zeros(len(hashes), np.int64)
-        errors = self.states[rows] - flatten(self.readings[0])[rows]
+        errors = self.states[rows] - flatten(self.find_shadows())[rows]
         rows = rows[np.lexsort((abs(errors).max(axis=(1, 2)), self.hashes[rows]))]
         return rows[np.searchsorted(self.hashes[rows], hashes, side="right") - 1]
 
