@@ -172,11 +172,10 @@ class TensorEngine:
         """
         joint = convert("x", x)
         if joint is x and type(keep) is int and keep in (0, 1):  # every size has these qubits
-            kept: tuple[int, ...] = (keep,)
-        else:
-            size = self._stages.read_hermitian(joint, *SIZES[1:]).order
-            kept = blocks.check_kept(keep, count_qubits(size))
-            require_qubits("x", x, kept)
+            return self._run_call(calls.KEEP_ONE[keep], joint)
+        size = self._stages.read_hermitian(joint, *SIZES[1:]).order
+        kept = blocks.check_kept(keep, count_qubits(size))
+        require_qubits("x", x, kept)
         return self._run_call(calls.name_partial_trace(kept), joint)
 
     @overload

@@ -41,6 +41,7 @@ def name_partial_trace(kept: tuple[int, ...]) -> SingleCall:
     return SingleCall("partial_trace", MatrixCall("partial_trace", (kept,)), states=1)
 
 
+KEEP_ONE = name_partial_trace((0,)), name_partial_trace((1,))
 KRON = SingleCall("kron", MatrixCall("kron"), states=2, starts_run=True)
 CONJUGATE = SingleCall("conjugate", MatrixCall("conjugate"), states=1, starts_run=True)
 EVOLVE = SingleCall(

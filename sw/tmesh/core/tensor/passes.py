@@ -8,7 +8,7 @@ call computes those again, and it alone refuses an operand.
 import contextlib
 import dataclasses
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -41,12 +41,13 @@ class MatrixCall:
     options: tuple[Any, ...] = ()
 
 
-class CallPlan(NamedTuple):
+@dataclasses.dataclass(frozen=True, slots=True)
+class CallPlan:
     """A pass for operands of certain shapes."""
 
     #: Takes the operands, the results and the marks, and returns the counts.
     kernel: Callable[..., int]
-    results: list[tuple[Shape, np.dtype[Any]]]
+    allocators: list[Callable[[], npt.NDArray[Any]]]  #: of the results
     marks: IntArray  #: zeros with the batch's leading axes, until a pass marks a row
 
 
@@ -86,14 +87,20 @@ class PassRunner:
             key = call, *[x.shape for x in operands]
         if not (plan := self._plans.get(key) or self._make_plan(key)):
             return self._run_plainly(call, operands), True
-        kernel, kinds, marks = plan
-        outputs = [np.empty(*kinds[0])] if len(kinds) == 1 else [np.empty(*kind) for kind in kinds]
-        counts = kernel(*operands, *outputs, marks)
+        kernel, allocators, marks = plan.kernel, plan.allocators, plan.marks
+        if len(operands) == len(allocators) == 1:
+            outputs = [allocators[0]()]
+            counts = kernel(operands[0], outputs[0], marks)
+        else:
+            outputs = [allocate() for allocate in allocators]
+            counts = kernel(*operands, *outputs, marks)
+        if not counts:
+            return outputs, False
         if counts & _MARKED:
             used = marks.copy()
             marks.fill(0)
             self._mend_rows(call, operands, outputs, used)
-        return outputs, counts != 0
+        return outputs, True
 
     def _make_plan(self, key: tuple[Any, ...]) -> CallPlan | None:
         if key in self._plans or not self._planner:

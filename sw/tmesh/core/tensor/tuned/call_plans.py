@@ -98,8 +98,11 @@ def _plan_blocks(
 
 def _make_plan(run: Callable[..., int], results: Sequence[Shape], lead: Shape) -> CallPlan:
     """Return the plan for `results` of these shapes in each row. Only matrices are complex."""
-    kinds = [(lead + shape, np.dtype(complex if len(shape) == 2 else float)) for shape in results]
-    return CallPlan(run, kinds, np.zeros(lead, np.int64))
+    allocators: list[Callable[[], Any]] = [
+        functools.partial(np.empty, lead + shape, np.dtype(complex if len(shape) == 2 else float))
+        for shape in results
+    ]
+    return CallPlan(run, allocators, np.zeros(lead, np.int64))
 
 
 def _broadcast_operands(
