@@ -90,7 +90,7 @@ class TensorEngine:
         self.config, self.connection = unit.config, connection
         self._q, self._unit = unit.config.q, unit
         self._matrices, self._joints = FixedMatrices(unit), FixedJoints(unit)
-        self._stages = StagedCalls(self._matrices, unit)
+        self._stages = StagedCalls(self._matrices, unit, planner)
         self._passes = PassRunner(self._stages, planner, self._q)
         self.tolerance_check: ToleranceCheck | None = None
         self.pose_units: Any = None  # `tmesh_robots.units.find_units` keeps them here

@@ -6,6 +6,8 @@ Each device can run them. `model` does so only for what `tmesh.core.tensor.passe
 import functools
 from collections.abc import Sequence
 
+import numpy as np
+
 from tmesh.core.numeric import ComplexArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden import sized_jacobi
@@ -14,13 +16,16 @@ from tmesh.core.tensor.joint import blocks
 from tmesh.core.tensor.joint.states import SIZES
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import MatrixOperand
-from tmesh.core.tensor.passes import Arrays
+from tmesh.core.tensor.passes import Arrays, MatrixCall, PassRunner, Planner
 
 
 class StagedCalls:
     """Checks shapes, and returns each call's results as a list. `TensorEngine` describes them."""
 
-    def __init__(self, matrices: FixedMatrices, unit: GoldenTensor) -> None:
+    def __init__(
+        self, matrices: FixedMatrices, unit: GoldenTensor, planner: Planner | None
+    ) -> None:
+        self._planner = planner
         self._matrices, self.unit, self._q = matrices, unit, unit.config.q
 
     def kron(self, a: ComplexArray, b: ComplexArray) -> Arrays:
@@ -29,7 +34,7 @@ class StagedCalls:
             operands.read("b", b, self._q, operands.check_factor, *SIZES),
         )
         if left.order * right.order > 4:
-            return [blocks.multiply_blocks(lambda *tiles: self.kron(*tiles)[0], left, right)]
+            return [blocks.multiply_blocks(self._multiply_tiles, left, right)]
         return [self._matrices.kron(left, right).reshape(*left.lead, 4, 4)]
 
     def conjugate(self, u: ComplexArray, x: ComplexArray) -> Arrays:
@@ -80,3 +85,8 @@ class StagedCalls:
     def read_state(self, name: str, value: object, *sizes: int) -> MatrixOperand:
         """Read density matrices likewise."""
         return operands.read(name, value, self._q, operands.check_state, *sizes)
+
+    def _multiply_tiles(self, *factors: ComplexArray) -> ComplexArray:
+        """Return the products of 2×2 blocks, of which there are enough for a pass."""
+        tiles = [np.ascontiguousarray(x) for x in factors]
+        return PassRunner(self, self._planner, self._q).run(MatrixCall("kron"), tiles)[0][0]

@@ -21,9 +21,9 @@ from tmesh.support.errors import InvalidInput
 Shape = tuple[int, ...]
 Arrays = Sequence[npt.NDArray[Any]]
 
-#: The bits of the first two flags of `mark_row`: a row is in doubt, or has a state whose Bloch
-#: vector may need shortening.
-DOUBTFUL, LONG = 1, 2
+#: The bit of the first flag of `mark_row`, for a row that is in doubt. Each further flag belongs to
+#: a result, and marks a state whose Bloch vector may need shortening.
+DOUBTFUL = 1
 
 #: A pass counts its marked rows in these bits. The higher ones count its *suspect* rows, which the
 #: tolerance check must see: an operand may be an earlier result, or the error has no small bound.
@@ -121,8 +121,8 @@ class PassRunner:
     def _mend_rows(
         self, call: MatrixCall, operands: Sequence[ComplexArray], outputs: Arrays, marks: IntArray
     ) -> None:
-        if (is_long := marks == LONG).any():
-            for states in filter(np.iscomplexobj, outputs):
+        for place, states in enumerate(outputs, 1):
+            if (is_long := marks & (DOUBTFUL | 1 << place) == 1 << place).any():
                 states[is_long] = results.states(states[is_long], self._q)
         if not (is_doubtful := marks & DOUBTFUL != 0).any():
             return

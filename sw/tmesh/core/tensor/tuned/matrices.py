@@ -92,7 +92,7 @@ def evolve(
     weight.write([result.weight * (1 / one)])
     doubt = doubt | t_flag | result.saturated | result.vanished
     is_suspect = is_suspect | (result.weight < BOUNDED_WEIGHT * one)
-    return mark_row(marks, doubt, is_a_long | is_b_long), is_suspect
+    return mark_row(marks, doubt, is_a_long, is_b_long), is_suspect
 
 
 @functools.cache
