@@ -15,7 +15,7 @@ from tmesh_lab.experiments.engine_speed import CONFIG, EngineCall
 #: The bytes that a Gigabit link carries in a second, without their headers.
 LINK_RATE = 115e6
 
-_REPEATS = 1, 3, 10, 30, 100, 500, 3000
+_REPEATS = 1, 3, 10, 30, 100, engine_speed.REPEATS
 
 _PEERS = {
     engine_speed.C: ("hand-tuned C", "tab:red"),
