@@ -31,8 +31,8 @@ class Rounding:
                 return u.flatten(rounded.reshape(*u.array.shape, 2))
         return self._round(u)
 
-    def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
-        """Return Hermitian matrices (m, 4, 4, 2). `keep` is the qubit of a partial trace."""
+    def round_joints(self, x: MatrixOperand, *, is_reduced: bool) -> IntArray:
+        """Return Hermitian matrices (m, 4, 4, 2). `is_reduced` holds for a partial trace."""
         return self._round(x)
 
     def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:

@@ -10,7 +10,7 @@ import numpy as np
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.passes import Arrays
 
-#: Each entry of a result is a multiple of this, also in a joint state of six qubits.
+#: A hash reads each number in multiples of this, which is finer than the entries of any result.
 _GRAIN = 2.0**-24
 
 #: An array, and its shape and bytes when a call returned it.

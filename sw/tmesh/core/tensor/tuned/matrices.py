@@ -55,7 +55,7 @@ def build_partial_trace(keep: int) -> RowKernel:
 
     def reduce_row(one: Real, x_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
         x_row.prefetch(32)
-        x, doubt = screening.read_small_hermitian(x_row, one)
+        x, doubt = screening.read_reducible(x_row, one)
         is_suspect = _is_rounded(x_row, 4, one)
         y_row.write(list_parts(convert_steps(formulas.partial_traces(x)[keep], one)))
         return mark_row(marks, doubt), is_suspect

@@ -30,10 +30,8 @@ class CompiledRounding(Rounding):
             return super().round_operators(u)
         return self._fill(_operators, [u], (4, 4, 2))
 
-    def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
-        if keep is None:
-            return self._fill(_joints, [x], (4, 4, 2))
-        return self._fill(_reducible, [x], (4, 4, 2), float(keep))
+    def round_joints(self, x: MatrixOperand, *, is_reduced: bool) -> IntArray:
+        return self._fill(_reducible if is_reduced else _joints, [x], (4, 4, 2))
 
     def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         x = np.empty((a.rows, 4, 4, 2), dtype=np.int64)
@@ -66,14 +64,10 @@ class CompiledRounding(Rounding):
         return states
 
     def _fill(
-        self,
-        kernel: Callable[..., int],
-        operands: list[MatrixOperand],
-        shape: tuple[int, ...],
-        *options: float,
+        self, kernel: Callable[..., int], operands: list[MatrixOperand], shape: tuple[int, ...]
     ) -> IntArray:
         rounded = np.empty((operands[0].rows, *shape), dtype=np.int64)
-        run_pass(kernel, [1 / self.q.lsb, *options], operands, [rounded])
+        run_pass(kernel, [1 / self.q.lsb], operands, [rounded])
         return rounded
 
 
@@ -103,9 +97,8 @@ def _joints(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
 
 
 @for_each_row
-def _reducible(one: Real, keep: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    joint, _, doubt = screening.read_reducible(x, keep, one)
-    return _write_matrix(rounded, marks, joint, doubt)
+def _reducible(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_matrix(rounded, marks, *screening.read_reducible(x, one))
 
 
 @for_each_row

@@ -139,8 +139,8 @@ def read_hermitian(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
     return x, ~(is_hermitian & _is_inside(x, 2 * one * (1 - MARGIN)))
 
 
-def read_small_hermitian(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
-    """Screen a 4×4 X for `operands.check_reducible`, sooner than `read_reducible` does.
+def read_reducible(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
+    """Screen a 4×4 X for `operands.check_reducible`, with either qubit kept.
 
     The Frobenius norm of either reduction is at most √2 times that of X, and bounds all entries.
     So it accepts each density matrix. A larger X gets the full screen, and must not saturate.
@@ -158,14 +158,6 @@ def read_small_hermitian(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
 
     doubt = ~is_hermitian | branch_if_any(is_large, screen_fully, lambda: None)
     return mirror(map_parts(np.rint, mean)), doubt
-
-
-def read_reducible(row: BatchRow, keep: Real, one: Real) -> tuple[Matrix, Matrix, Real]:
-    """Screen X for `operands.check_reducible`. Return its reduced matrix too."""
-    x, is_doubtful = read_hermitian(row, 4, one)
-    (first, second), shares = partial_traces(x), [ComplexLanes(1 - keep), ComplexLanes(keep)]
-    y = mirror(build_matrix(2, lambda i, j: dot(shares, [first[i][j], second[i][j]])))
-    return x, y, is_doubtful | ~_has_norm_below(y, 2 * one)
 
 
 def read_state(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
