@@ -150,12 +150,12 @@ def test_drifted_states_take_one_pass_and_get_the_golden_bits():
     a = a * (1 + rng.uniform(-0.7, 0.7, (COUNT, 1, 1)) * drift)
     joint = np.einsum("nij,nkl->nikjl", a, b).reshape(-1, 4, 4)
     assert compare_call("evolve", u, a, b, weight=True)[1]
-    assert compare_call("purify", a, 2)[1] == compare_call("purity", a)[1] == 9
-    # Only a row that saturates leaves the pass.
-    compare_call(
-        "evolve", *(np.tile(x[9:], (2, 1, 1)) for x in (u, a, b)), weight=True, is_quick=True
-    )
-    compare_call("purify", np.tile(a[9:], (2, 1, 1)), 2, is_quick=True)
+    assert compare_call("purify", a, 2)[1] == compare_call("purity", a)[1] >= 9
+    # Only a row that saturates leaves the pass, and that needs an entry beyond 1.
+    is_inside = (np.abs([a / a.trace(0, 1, 2)[:, None, None], b]) < 1).all(axis=(0, 2, 3))
+    inside = [np.tile(x[is_inside], (2, 1, 1)) for x in (u, a, b)]
+    compare_call("evolve", *inside, weight=True, is_quick=True)
+    compare_call("purify", inside[1], 2, is_quick=True)
     compare_call("purify", a, 1, is_quick=True)
     for x in (a, joint):
         compare_call("entropy", x, is_quick=True)
