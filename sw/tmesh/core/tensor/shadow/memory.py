@@ -131,8 +131,8 @@ class ShadowMemory:
             """Take the shadows in the result's `own` rows for those `rows` that equal them."""
             is_equal = (given[rows] == result.states[own]).all(axis=(1, 2))
             if np.count_nonzero(is_equal):
-                found = flatten(result.find_shadows(renews_unchanged=renews))
-                shadows[rows[is_equal]], calls[rows[is_equal]] = found[own[is_equal]], result.call
+                known = flatten(result.find_shadows(renews_unchanged=renews))
+                shadows[rows[is_equal]], calls[rows[is_equal]] = known[own[is_equal]], result.call
 
         if likely:
             take(likely, rows, rows)
@@ -147,8 +147,8 @@ class ShadowMemory:
 
     def _list_candidates(self, x: ComplexArray) -> Sequence[KeptResult]:
         """List the results that may have any of the matrices `x`, from the latest on."""
-        found = {*map(self._list_results().get, list_bits(x)), *self._large}
-        results = [result for result in found if result and result.shape[-1] == x.shape[-1]]
+        owners = {*map(self._list_results().get, list_bits(x)), *self._large}
+        results = [result for result in owners if result and result.shape[-1] == x.shape[-1]]
         return sorted(results, key=operator.attrgetter("call", "slot"), reverse=True)
 
     def _list_results(self) -> dict[Hashable, KeptResult]:
