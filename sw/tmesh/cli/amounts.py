@@ -2,13 +2,38 @@
 
 import re
 import reprlib
+from typing import Any
 
+from tmesh.cli.quick_command import QuickCommand
 from tmesh.support.errors import InvalidInput
 
 _PLAIN_DIGITS = re.compile(r"[0-9]{1,19}")
+_NEGATIVE = re.compile(r"-[0-9.]")
 
 #: Much of the world writes a thousand as 1.000.
 _THOUSANDS_DOT = re.compile(r"\.[0-9]{3}(?![0-9])")
+
+
+class AmountCommand(QuickCommand):
+    """A command with an amount among its arguments. Typer takes a negative one for an option."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        words = list(args)  # the parser empties the list
+        try:
+            return super().parse_args(ctx, args)
+        except Exception as error:
+            option = getattr(error, "option_name", "")
+            if _NEGATIVE.match(option):
+                parse_amount(next(word for word in words if word.startswith(option)))
+            raise
+
+
+def parse_share(text: str) -> tuple[str, int]:
+    """Return the two parts of ``PAYEE=AMOUNT``. Raises `InvalidInput` for any other text."""
+    payee, _, amount = text.rpartition("=")
+    if not payee:
+        raise InvalidInput(f"payees: write PAYEE=AMOUNT, such as 2=30, not {reprlib.repr(text)}")
+    return payee, parse_amount(amount)
 
 
 def parse_amount(text: str) -> int:

@@ -7,10 +7,12 @@ output cannot be written, the command drops the text, finishes its work and writ
 A command that prints JSON also prints each such line as an object with the key `error`.
 """
 
+import atexit
 import contextlib
 import errno
 import io
 import os
+import signal
 import sys
 import tempfile
 import traceback
@@ -65,19 +67,39 @@ def guarded(work: Callable[[], int | None], as_json: bool = False) -> int:
             try:
                 status = _run_for_status(work)
             except Unmet as end:
-                status, line = end.status, _complain(str(end))
-                # Ctrl-C is the ordinary end of a stream of results.
-                if as_json and not (status == INTERRUPTED and output.is_used):
-                    print(format_json({"error": line, **end.fields}))
+                status = end.status
+                if output.has_succeeded:
+                    cause = "Ctrl-C" if status == INTERRUPTED else end
+                    _complain(f"it has committed, but its output may be incomplete: {cause}")
+                else:
+                    line = _complain(str(end))
+                    # Ctrl-C is the ordinary end of a stream of results.
+                    if as_json and not (status == INTERRUPTED and output.is_used):
+                        print(format_json({"error": line, **end.fields}))
         output.flush()
+    except KeyboardInterrupt:
+        if not output.has_succeeded:
+            raise
     finally:
         sys.stdout = replaced
-    if output.error is None or status:
+    if output.has_succeeded:
+        if output.error is not None and not isinstance(output.error, BrokenPipeError):
+            _complain(f"it has committed, but standard output failed: {output.error.strerror}")
+        status = 0
+    _Output(sys.stderr).flush()  # a failure at the interpreter's exit would give the status 120
+    if output.error is None or status or output.has_succeeded:
         return status
     if isinstance(output.error, BrokenPipeError):  # its reader has seen enough
         return CLOSED
     _complain(f"standard output: {output.error.strerror}")
     return BAD_INPUT
+
+
+def keep_success() -> None:
+    """Make the command exit with 0, whatever fails from now on, since its payment has committed."""
+    if isinstance(sys.stdout, _Output):
+        sys.stdout.has_succeeded = True
+        atexit.register(signal.signal, signal.SIGINT, signal.SIG_IGN)
 
 
 def is_output_lost() -> bool:
@@ -172,6 +194,7 @@ class _Output:
     def __init__(self, stream: TextIO | None) -> None:
         self.error: OSError | None = None
         self.is_used = False
+        self.has_succeeded = False
         # A process may have been started without a standard output.
         self._stream = stream or io.StringIO()
         _replace_unencodable(self._stream)

@@ -1,11 +1,12 @@
 """`tmesh ledger`: its list of commands, and those that move coins through a running node."""
 
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any, Literal
 
 import typer
 
-from tmesh.cli.amounts import parse_amount
+from tmesh.cli.amounts import AmountCommand, parse_amount, parse_share
+from tmesh.cli.entry import keep_success
 from tmesh.cli.ledger_files import backup, merge, sweep
 from tmesh.cli.ledger_options import KEY_NAMES, expect_commit, report_commit, report_failure
 from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
@@ -19,6 +20,10 @@ from tmesh.support.errors import InvalidInput
 
 Amount = Annotated[str, typer.Argument(help="A positive whole number.")]
 Asset = Annotated[str, typer.Argument(help="The asset's name, such as credit.")]
+Issuer = Annotated[
+    str | None,
+    typer.Option(help="The asset's issuer; default: that of the last payment without this option."),
+]
 Memo = Annotated[str, typer.Option(help="Public text of up to 255 bytes.")]
 Team = Annotated[
     str | None,
@@ -37,7 +42,7 @@ _DEFAULT_TIMEOUT = 60.0
 ledger = typer.Typer(no_args_is_help=True, help="The swarm's ledger of transfers.")
 
 
-@ledger.command(cls=QuickCommand)
+@ledger.command(cls=AmountCommand)
 def issue(
     folder: Folder,
     amount: Amount,
@@ -56,25 +61,17 @@ def issue(
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
-
-    check_proof_file(RECEIPT, receipt)
-    with expect_commit(call_id := choose_id(call_id), as_json):
-        order = Order(parse_amount(amount), asset, memo, team)
-        result = LedgerRequests(folder).issue(order, to, call_id, timeout)
-    report_commit(result, folder, receipt, as_json)
+    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
+    _send_order("issue", order, folder, call_id, timeout, receipt, as_json)
 
 
-@ledger.command(cls=QuickCommand)
+@ledger.command(cls=AmountCommand)
 def pay(
     folder: Folder,
     amount: Amount,
     asset: Asset,
     to: Annotated[str, typer.Option(help=f"The payee: {KEY_NAMES}.")],
-    issuer: Annotated[
-        str | None,
-        typer.Option(help="The asset's issuer. It is needed if the name alone is ambiguous."),
-    ] = None,
+    issuer: Issuer = None,
     memo: Memo = "",
     team: Team = None,
     call_id: CallId = None,
@@ -86,13 +83,50 @@ def pay(
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    from tmesh.node.ledger.requests import LedgerRequests, Order, choose_id
+    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
+    _send_order("pay", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+
+
+@ledger.command(cls=QuickCommand)
+def pay_many(
+    folder: Folder,
+    asset: Asset,
+    payees: Annotated[
+        list[str],
+        typer.Argument(metavar="PAYEE=AMOUNT...", help=f"Up to 15 payees, each {KEY_NAMES}."),
+    ],
+    issuer: Issuer = None,
+    memo: Memo = "",
+    team: Team = None,
+    call_id: CallId = None,
+    receipt: ReceiptFile = None,
+    timeout: Timeout = _DEFAULT_TIMEOUT,
+    as_json: AsJson = False,
+) -> None:
+    """Pay several payees by one transfer, so that either all get their amount or none.
+
+    The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
+    """
+    order = {"payees": list(map(parse_share, payees)), "asset": asset, "memo": memo, "team": team}
+    _send_order("pay_many", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+
+
+def _send_order(
+    call: Literal["issue", "pay", "pay_many"],
+    order: dict[str, Any],
+    folder: Path,
+    call_id: str | None,
+    timeout: float,
+    receipt: Path | None,
+    as_json: bool,
+) -> None:
+    from tmesh.node.ledger.requests import LedgerRequests, choose_id
 
     check_proof_file(RECEIPT, receipt)
     with expect_commit(call_id := choose_id(call_id), as_json):
-        order = Order(parse_amount(amount), asset, memo, team)
-        result = LedgerRequests(folder).pay(order, to, issuer, call_id, timeout)
-    report_commit(result, folder, receipt, as_json)
+        commit = LedgerRequests(folder).send_order(call, id=call_id, timeout=timeout, **order)
+        keep_success()
+    report_commit(commit, folder, receipt, as_json)
 
 
 @ledger.command()
@@ -123,11 +157,14 @@ def submit(
         raise InvalidInput(f"--receipt: {transfer} has {len(transfers):,} transfers, and not one")
     status = 0
     with expect_commit(None, as_json):
-        for outcome in submit_transfers(Client(folder).ledger, transfers, timeout):
+        outcomes = submit_transfers(Client(folder).ledger, transfers, timeout)
+        for count, outcome in enumerate(outcomes, 1):
             if isinstance(outcome, Exception):
                 status = max(status, report_failure(outcome, as_json))
-            else:
-                report_commit(describe_receipt(outcome), folder, receipt, as_json)
+                continue
+            if count == len(transfers) and not status:
+                keep_success()
+            report_commit(describe_receipt(outcome), folder, receipt, as_json)
     raise typer.Exit(status)
 
 

@@ -35,7 +35,7 @@ def report_failure(error: Exception, as_json: bool) -> int:
     from tmesh.node.ledger.failures import describe_failure
     from tmesh.payments.refusals import Refused
 
-    print(escape_controls(f"tmesh: {error}"), file=sys.stderr)
+    _tell(f"tmesh: {error}")
     if as_json:
         print(format_json({"error": str(error), **describe_failure(error)}))
     # A refusal names an id only if that call's transfer is in doubt.
@@ -43,17 +43,34 @@ def report_failure(error: Exception, as_json: bool) -> int:
 
 
 def report_commit(commit: dict[str, Any], folder: Path, file: Path | None, as_json: bool) -> None:
-    """Print a commit, and write its receipt to a `file`, if there is one."""
+    """Write a commit's receipt to a `file`, if there is one, and print the commit.
+
+    A failure of either is only a warning, since a failing status would make a script pay again.
+    """
     from tmesh.cli.ledger_lines import KeyLabels, print_verdict
-    from tmesh.support.errors import FileError
     from tmesh.support.files import replacing
 
-    print_verdict(commit, KeyLabels.of_folder(folder), as_json)
-    if file is None:
-        return
-    try:
-        with replacing(file) as new:
+    if file is not None:
+        with _warn_of_failure("its receipt was not written"), replacing(file) as new:
             new.write_bytes(bytes.fromhex(commit["receipt"]))
-    except FileError as error:  # a failing status would make a script pay again
-        warning = f"warning: it has committed, but its receipt was not written: {error}"
-        print(escape_controls(warning), file=sys.stderr)
+    labels = KeyLabels([])
+    if not as_json:
+        with _warn_of_failure("the members' numbers are unknown"):
+            labels = KeyLabels.of_folder(folder)
+    with _warn_of_failure("it was not printed"):
+        print_verdict(commit, labels, as_json)
+
+
+@contextlib.contextmanager
+def _warn_of_failure(loss: str) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        _tell(f"warning: it has committed, but {loss}: {error}")
+
+
+def _tell(line: str) -> None:
+    """Print a line on standard error. The exit status must not depend on that stream."""
+    if sys.stderr is not None:
+        with contextlib.suppress(OSError):
+            print(escape_controls(line), file=sys.stderr)

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 import typer
 
-from tmesh.cli.entry import Unmet, is_output_lost
+from tmesh.cli.entry import Unmet, is_output_lost, keep_success
 from tmesh.cli.ledger_options import (
     KEY_NAMES,
     ReceiptFile,
@@ -119,7 +119,9 @@ def watch(
 
 def lookup(
     folder: Folder,
-    call_id: Annotated[str, typer.Argument(metavar="ID", help="The --id of `pay` or `issue`.")],
+    call_id: Annotated[
+        str, typer.Argument(metavar="ID", help="The --id of a payment or an issue.")
+    ],
     receipt: ReceiptFile = None,
     as_json: AsJson = False,
 ) -> None:
@@ -135,6 +137,7 @@ def lookup(
     if commit is None:
         reason = f"no call of this node with the id {call_id} has paid, and none is in doubt"
         raise Unmet(f"{reason}; for a transfer's id, use `tmesh ledger receipt`", {"receipt": None})
+    keep_success()
     report_commit(commit, folder, receipt, as_json)
 
 

@@ -54,6 +54,8 @@ def _convert(
 ) -> Any:
     if type(value) in types:  # text, a flag or a default
         return value
+    if types == (str,) and isinstance(value, list | tuple) and value:  # several words
+        return list(value)
     if isinstance(value, str):
         if int in types and _PLAIN_INTEGER.fullmatch(value):
             return int(value)

@@ -89,17 +89,24 @@ class Refused(TMeshError):
 
     If `may_commit` is true, anybody who has the transfer can list it again, until it expires or
     loses an input. After `pay` or `issue`, that holds only for the causes `halted` and `id-reused`.
-    Their `id` is then that of the call whose transfer is in doubt.
+    Their `id` is then that of the call whose transfer is in doubt. After `id-reused`, `committed`
+    tells whether the earlier call with that id has paid.
     """
 
     def __init__(
-        self, cause: Cause, detail: str = "", may_commit: bool = False, id: str | None = None
+        self,
+        cause: Cause,
+        detail: str = "",
+        may_commit: bool = False,
+        id: str | None = None,
+        committed: bool = False,
     ) -> None:
         super().__init__(cause, detail, may_commit)
         self.id = id
         self.cause = cause
         self.detail = detail
         self.may_commit = may_commit
+        self.committed = committed
 
     def __str__(self) -> str:
         parts = [f"{self.cause}: {self.cause.meaning}", self.detail]

@@ -123,12 +123,14 @@ class LedgerStore(LogStore, Protocol):
         """Take those of some outputs out of the wallet that `team` keeps, and return them."""
 
     def list_own_coins(
-        self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
+        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Container[bytes] = ()
     ) -> Generator[Coin]:
-        """Yield the member's own coins of one asset, the largest first, except `skipped` ids."""
+        """Yield the member's coins of an asset in `teams`, largest first, except `skipped` ids."""
 
-    def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:
-        """Count up to `limit` of the member's coins of one asset with at least `min_amount`."""
+    def count_own_coins(
+        self, issuer: bytes, asset: str, teams: Sequence[str], min_amount: int, limit: int
+    ) -> int:
+        """Count up to `limit` of those coins that have at least `min_amount`."""
 
     def find_coin(self, output_id: bytes) -> Output | None:
         """Return an output of the wallet, if it is there."""

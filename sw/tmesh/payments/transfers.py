@@ -56,10 +56,10 @@ class Output(NamedTuple):
         return b"".join(
             [
                 octets("issuer", self.issuer, KEY_BYTES),
-                _encode_text("asset", self.asset, 1, MAX_LABEL_BYTES),
+                encode_text("asset", self.asset, 1, MAX_LABEL_BYTES),
                 number("amount", self.amount, 1, MAX_AMOUNT + 1).to_bytes(_NUMBER_BYTES),
                 bytes([bool(owner)]) + owner,
-                _encode_text("team", self.team),
+                encode_text("team", self.team),
             ]
         )
 
@@ -129,14 +129,14 @@ class Transfer(NamedTuple):
         _check_ends(inputs, outputs)
         return b"".join(
             [
-                _encode_text("team", self.team),
+                encode_text("team", self.team),
                 number("expiry", self.expiry, below=NEVER + 1).to_bytes(_NUMBER_BYTES),
                 number("nonce", self.nonce, below=NEVER + 1).to_bytes(_NUMBER_BYTES),
                 bytes([len(inputs)]),
                 *inputs,
                 bytes([len(outputs)]),
                 *(output.encode() for output in outputs),
-                _encode_text("memo", self.memo),
+                encode_text("memo", self.memo),
             ]
         )
 
@@ -213,7 +213,8 @@ def _check_ends(inputs: Sequence[bytes], outputs: Sequence[Output]) -> None:
         )
 
 
-def _encode_text(name: str, text: object, least: int = 0, most: int = MAX_TEXT_BYTES) -> bytes:
+def encode_text(name: str, text: object, least: int = 0, most: int = MAX_TEXT_BYTES) -> bytes:
+    """Encode the field `name` with its length in bytes. Raises `InvalidInput` for a bad one."""
     if not isinstance(text, str):
         raise InvalidInput(f"{name} must be text, not {reprlib.repr(text)}")
     try:

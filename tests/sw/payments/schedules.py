@@ -188,7 +188,7 @@ class Schedule(AttackedSwarm):
                 issuer, asset, amount, _, _ = rng.choice(coins).output
                 payee = self.genesis.keys[rng.randrange(self.size)]
                 memo = rng.choice([PLAIN, PLAIN, SURE])
-                order = PaymentOrder(issuer, asset, rng.randint(1, amount), payee, memo)
+                order = PaymentOrder(issuer, asset, {payee: rng.randint(1, amount)}, memo)
                 wallet = Wallet(keeper, self.signers[agent].secret, lambda: rng.getrandbits(64))
                 plan = wallet.plan_payment(order)
                 for entry in filter(None, [plan.payment, *plan.merges]):

@@ -18,7 +18,7 @@ def open_wallet(bench):
 
 
 def order(amount, payee=BOB, **fields):
-    return PaymentOrder(ISSUER, "credit", amount, payee, **fields)
+    return PaymentOrder(ISSUER, "credit", {payee: amount}, **fields)
 
 
 def pay(bench, payment):

@@ -4,22 +4,25 @@ import dataclasses
 import hmac
 
 from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.node.storage.wallet_tables import StoredCall
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.transfers import NONCE_BYTES, Transfer, normalise_text
-from tmesh.payments.wallet import PaymentOrder
+from tmesh.payments.wallet import PaymentOrder, list_paid_outputs
 
 _DOMAIN = b"tmesh call 1"
 
 
 @dataclasses.dataclass
 class WalletCall:
-    """One call of `pay` or `issue`. An empty issuer in its `order` means a bare asset name."""
+    """One call that pays or issues. An empty issuer in its `order` means a bare asset name."""
 
     id: str
     order: PaymentOrder
     is_issue: bool
+    #: The last transfer for this id. Only the call whose turn it is changes that.
+    stored: StoredCall | None = None
 
 
 class CallRecords:
@@ -38,12 +41,24 @@ class CallRecords:
         message = _DOMAIN + self._keeper.roster.swarm_id + call_id.encode()
         return int.from_bytes(hmac.digest(self._secret, message, "sha256")[:NONCE_BYTES])
 
+    def load(self, call: WalletCall) -> None:
+        """Give a call its nonce, and the transfer that is stored for its id."""
+        call.order = call.order._replace(nonce=self.derive_nonce(call.id))
+        call.stored = self._file.find_call(call.id)
+
+    def store(self, call: WalletCall, stored: StoredCall | None) -> None:
+        """Replace the transfer of a call's id. None forgets it."""
+        self._file.write_call(call.id, stored)
+        call.stored = stored
+
     def find_commit(self, call_id: str) -> Receipt | None:
         """Return the receipt of a call's payment, if the node knows that it has committed."""
-        stored = self._file.find_call(call_id)
+        return self._find_commit(self._file.find_call(call_id), self.derive_nonce(call_id))
+
+    def _find_commit(self, stored: StoredCall | None, nonce: int) -> Receipt | None:
         if stored is not None and (receipt := self._keeper.find_receipt(stored.entry.id)):
             return receipt
-        if (transfer_id := self._file.find_signed(self.derive_nonce(call_id))) is None:
+        if (transfer_id := self._file.find_signed(nonce)) is None:
             return None
         if (receipt := self._keeper.find_receipt(transfer_id)) is None:
             raise self._file.describe_conflict()
@@ -58,13 +73,15 @@ class CallRecords:
     def check_repeat(self, call: WalletCall) -> Receipt | None:
         """Return the receipt of an earlier call with this id, if that has committed.
 
-        Raises `Refused` if the earlier call meant another payment.
+        Raises `Refused` if the earlier call meant another payment. `load` must come first.
         """
-        stored = self._file.find_call(call.id)
+        stored, nonce = call.stored, call.order.nonce
+        assert nonce is not None
         was_bare = stored is not None and stored.is_bare
-        if receipt := self.find_commit(call.id):
+        if receipt := self._find_commit(stored, nonce):
             if not self._means_same(call, receipt.transfer, was_bare):
-                raise Refused(Cause.ID_REUSED, f"the id is {call.id!r}, and its transfer committed")
+                detail = f"the id is {call.id!r}, and its transfer committed"
+                raise Refused(Cause.ID_REUSED, detail, committed=True)
             return receipt
         if stored and not self._means_same(call, Transfer.decode(stored.entry.body), was_bare):
             raise Refused(Cause.ID_REUSED, f"the id is {call.id!r}", self.is_in_doubt(call.id))
@@ -75,12 +92,12 @@ class CallRecords:
         order = call.order
         if not transfer.outputs or call.is_issue == bool(transfer.inputs):
             return False
-        paid, name = transfer.outputs[0], normalise_text(order.asset)
+        paid, name = list_paid_outputs(transfer, self._keeper.key), normalise_text(order.asset)
         issuer = order.issuer or (None if was_bare else self._file.find_usual_issuer(name))
         return (
-            (paid.amount, paid.owner) == (order.amount, order.payee)
-            and normalise_text(paid.asset) == name
+            sorted((output.owner, output.amount) for output in paid) == sorted(order.payees.items())
             and normalise_text(transfer.memo) == normalise_text(order.memo)
-            and issuer in (None, paid.issuer)
-            and order.team in (None, paid.team)
+            and all(normalise_text(output.asset) == name for output in paid)
+            and all(issuer in (None, output.issuer) for output in paid)
+            and all(order.team in (None, output.team) for output in paid)
         )

@@ -10,12 +10,11 @@ from typing import overload
 
 from tmesh.consensus.wire.curve import is_weak
 from tmesh.consensus.wire.encoding import octets
-from tmesh.consensus.wire.keys import KEY_BYTES
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.blocks.versions import VERSIONS
-from tmesh.fusion.encoding import normalise_label
+from tmesh.fusion.encoding import MAX_LABEL_BYTES, normalise_label
 from tmesh.node.home import Home
-from tmesh.node.ledger.keys import KeyName, find_key, find_payee
+from tmesh.node.ledger.keys import KeyName, Payees, find_key, find_payee, list_pairs
 from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger
 from tmesh.node.ledger.payer import Payer
@@ -31,8 +30,8 @@ from tmesh.payments.account import sum_coins as sum_coins
 from tmesh.payments.receipts import Receipt, find_input_receipts
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.state import TransferResult
-from tmesh.payments.transfers import MAX_AMOUNT, Coin, Output, Transfer
-from tmesh.payments.wallet import PaymentOrder
+from tmesh.payments.transfers import MAX_AMOUNT, Coin, Transfer, encode_text
+from tmesh.payments.wallet import MAX_PAYEES, PaymentOrder
 from tmesh.support import checks
 from tmesh.support.errors import FileError, InvalidInput, LinkError
 
@@ -88,7 +87,7 @@ class Ledger:
         `pay` explains the other arguments.
         """
         payee = self.key if to is None else find_payee(to, self._members)
-        order = _check_order(PaymentOrder(self.key, _check_asset(asset), amount, payee, memo, team))
+        order = _check_order(self.key, _check_asset(asset), {payee: amount}, memo, team)
         async with self._limit_wait(timeout, call_id := choose_id(id)):
             return await self._payer.issue(order, call_id)
 
@@ -109,8 +108,8 @@ class Ledger:
         Parameters
         ----------
         issuer
-            That of the asset. It is needed if the node has two assets of this name, or if its last
-            payment without an `issuer` was in another asset of this name.
+            That of the asset. By default, it is that of the last payment that gave this name
+            without an `issuer`. Before any, the node must have only one asset of this name.
         memo
             Up to 255 bytes of public text.
         team
@@ -122,15 +121,37 @@ class Ledger:
         timeout
             The most seconds to wait.
         """
-        issuer_key = b"" if issuer is None else find_key("issuer", issuer, self._members)
-        payee = find_payee(to, self._members)
-        spelling = _check_spelling(asset)
-        order = _check_order(PaymentOrder(issuer_key, spelling, amount, payee, memo, team))
-        async with self._limit_wait(timeout, call_id := choose_id(id)):
-            return await self._payer.pay(order, call_id)
+        payees = {find_payee(to, self._members): amount}
+        return await self._pay(payees, asset, issuer, memo, team, id, timeout)
+
+    async def pay_many(
+        self,
+        payees: Payees,
+        asset: str,
+        *,
+        issuer: KeyName | None = None,
+        memo: str = "",
+        team: str | None = None,
+        id: str | None = None,
+        timeout: float | None = None,
+    ) -> Receipt:
+        """Pay up to 15 payees by one transfer, so that either all get their amount or none.
+
+        `payees` maps each payee to its amount, or lists such pairs. No key may come twice, and
+        the order does not matter. `pay` explains the other arguments, which hold for all payees.
+        """
+        pairs = list_pairs(payees)
+        if not 1 <= len(pairs) <= MAX_PAYEES:
+            raise InvalidInput(f"payees: give 1 to {MAX_PAYEES} of them, not {len(pairs):,}")
+        amounts: dict[bytes, int] = {}
+        for name, amount in pairs:
+            if (key := find_payee(name, self._members, "payees")) in amounts:
+                raise InvalidInput(f"payees: the key {key.hex()} comes twice; add up its amounts")
+            amounts[key] = amount
+        return await self._pay(amounts, asset, issuer, memo, team, id, timeout)
 
     async def lookup(self, id: str) -> Receipt | None:
-        """Return the receipt of the call of `pay` or `issue` with this `id`. It never pays.
+        """Return the receipt of the payment or issue with this `id`. It never pays.
 
         None means that no transfer of this id has committed, or ever can. Raises `MayStillCommit`
         if that is still open, or if the node may lack blocks.
@@ -238,6 +259,21 @@ class Ledger:
         self._service.check_running()
         await asyncio.to_thread(back_up_ledger, self._folder, file)
 
+    async def _pay(
+        self,
+        payees: dict[bytes, int],
+        asset: str,
+        issuer: KeyName | None,
+        memo: str,
+        team: str | None,
+        call_id: str | None,
+        timeout: float | None,
+    ) -> Receipt:
+        issuer_key = b"" if issuer is None else find_key("issuer", issuer, self._members)
+        order = _check_order(issuer_key, _check_spelling(asset), payees, memo, team)
+        async with self._limit_wait(timeout, call_id := choose_id(call_id)):
+            return await self._payer.pay(order, call_id)
+
     async def _submit(self, entry: SignedTransfer, transfer: Transfer) -> Receipt:
         self._check_payees(transfer)
         detail = ""
@@ -319,15 +355,19 @@ def _check_asset(asset: object) -> str:
 def _check_spelling(asset: str) -> str:
     """Return an asset's name as it is given, if a coin can have that, and else in NFC."""
     try:
-        Output(bytes(KEY_BYTES), asset, 1).encode()
+        encode_text("asset", asset, 1, MAX_LABEL_BYTES)
     except InvalidInput:
         return _check_asset(asset)
     return asset
 
 
-def _check_order(order: PaymentOrder) -> PaymentOrder:
-    """Return an order with a plain integer as its amount. Raises `InvalidInput` for a bad field."""
-    amount = checks.integer("amount", order.amount, 1, MAX_AMOUNT)
-    output = Output(order.payee, order.asset, amount, team="" if order.team is None else order.team)
-    Transfer([], [output], order.memo).encode()  # that checks the texts
-    return order._replace(amount=amount)
+def _check_order(
+    issuer: bytes, asset: str, payees: dict[bytes, int], memo: str, team: str | None
+) -> PaymentOrder:
+    """Return an order with plain integers as its amounts. Raises `InvalidInput` for a bad field."""
+    amounts = {key: checks.integer("amount", each, 1, MAX_AMOUNT) for key, each in payees.items()}
+    if sum(amounts.values()) > MAX_AMOUNT:  # merges could not gather more into one coin
+        raise InvalidInput(f"payees: their amounts must add up to at most {MAX_AMOUNT}")
+    encode_text("team", "" if team is None else team)
+    encode_text("memo", memo)
+    return PaymentOrder(issuer, asset, amounts, memo, team)

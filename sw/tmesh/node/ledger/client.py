@@ -3,14 +3,14 @@
 import logging
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Any, overload
+from typing import Any, Literal, overload
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger import plain
-from tmesh.node.ledger.keys import KeyName
+from tmesh.node.ledger.keys import KeyName, Payees, list_pairs
 from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger, sweep_coins
-from tmesh.node.ledger.requests import Connector, LedgerRequests, Order
+from tmesh.node.ledger.requests import Connector, LedgerRequests
 from tmesh.payments.account import Cursor, HistoryRow, Holding
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import NO_LEDGER
@@ -57,8 +57,8 @@ class LedgerClient:
         timeout: float | None = None,
     ) -> Receipt:
         """Create an amount of the node's own asset with this name."""
-        order = _check_order(amount, asset, memo, team)
-        return plain.parse_receipt(self._requests.issue(order, to, id, timeout))
+        amount = checks.integer("amount", amount)
+        return self._order("issue", asset, memo, team, id, timeout, amount=amount, to=to)
 
     def pay(
         self,
@@ -73,8 +73,23 @@ class LedgerClient:
         timeout: float | None = None,
     ) -> Receipt:
         """Pay from the node's coins."""
-        order = _check_order(amount, asset, memo, team)
-        return plain.parse_receipt(self._requests.pay(order, to, issuer, id, timeout))
+        paid = {"amount": checks.integer("amount", amount), "to": to}
+        return self._order("pay", asset, memo, team, id, timeout, issuer=issuer, **paid)
+
+    def pay_many(
+        self,
+        payees: Payees,
+        asset: str,
+        *,
+        issuer: KeyName | None = None,
+        memo: str = "",
+        team: str | None = None,
+        id: str | None = None,
+        timeout: float | None = None,
+    ) -> Receipt:
+        """Pay up to 15 payees by one transfer. `payees` maps each to its amount."""
+        pairs = [(to, checks.integer("amount", amount)) for to, amount in list_pairs(payees)]
+        return self._order("pay_many", asset, memo, team, id, timeout, issuer=issuer, payees=pairs)
 
     def lookup(self, id: str) -> Receipt | None:
         """Return the receipt of the call with this `id`, or None if it cannot commit."""
@@ -158,16 +173,26 @@ class LedgerClient:
         """
         return sweep_coins(self._folder, to, None if ledger is None else Path(ledger))
 
+    def _order(
+        self,
+        call: Literal["issue", "pay", "pay_many"],
+        asset: str,
+        memo: str,
+        team: str | None,
+        call_id: str | None,
+        timeout: float | None,
+        **arguments: object,
+    ) -> Receipt:
+        _check_texts(asset=asset, memo=memo, team="" if team is None else team)
+        arguments |= {"asset": asset, "memo": memo, "team": team}
+        commit = self._requests.send_order(call, id=call_id, timeout=timeout, **arguments)
+        return plain.parse_receipt(commit)
+
     def _read_status(self, key: str) -> bytes:
         status = self._requests.ask("status", {})
         if "ledger" not in status:
             raise NotSupported(NO_LEDGER)
         return bytes.fromhex(status["ledger"][key])
-
-
-def _check_order(amount: int, asset: str, memo: str, team: str | None) -> Order:
-    _check_texts(asset=asset, memo=memo, team="" if team is None else team)
-    return Order(checks.integer("amount", amount), asset, memo, team)
 
 
 def _check_texts(**texts: object) -> None:

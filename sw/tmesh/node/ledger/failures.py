@@ -11,6 +11,8 @@ def describe_failure(error: Exception) -> dict[str, Any]:
     """Return the keys that an error of the ledger has beside `error`."""
     if isinstance(error, Refused):
         fields = {"cause": error.cause, "detail": error.detail, "may_commit": error.may_commit}
+        if error.cause == Cause.ID_REUSED:
+            fields["committed"] = error.committed
         return fields if error.id is None else fields | {"id": error.id}
     if isinstance(error, MayStillCommit):
         return {"cause": None, "detail": error.reason, "may_commit": True, "id": error.id}
@@ -23,4 +25,5 @@ def parse_failure(reply: Mapping[str, Any]) -> TMeshError:
         return InvalidInput(reply["error"])
     if reply["cause"] is None:
         return MayStillCommit(reply["detail"], reply["id"])
-    return Refused(Cause(reply["cause"]), reply["detail"], reply["may_commit"], reply.get("id"))
+    fate = reply["may_commit"], reply.get("id"), reply.get("committed", False)
+    return Refused(Cause(reply["cause"]), reply["detail"], *fate)

@@ -2,8 +2,9 @@
 
 import operator
 import re
+from collections.abc import Iterable, Mapping
+from typing import Any
 
-from tmesh.consensus.wire.curve import flaw
 from tmesh.consensus.wire.encoding import octets
 from tmesh.node.member_names import MemberNames
 from tmesh.support.errors import InvalidInput
@@ -11,6 +12,9 @@ from tmesh.support.errors import InvalidInput
 #: A member's agent number, its `HOST:PORT` or its card's name; or any public key, as 32 bytes or as
 #: 64 hexadecimal digits.
 type KeyName = int | str | bytes
+
+#: The amount for each payee, as a mapping or as pairs.
+type Payees = Mapping[Any, int] | Iterable[tuple[KeyName, int]]
 
 # `tmesh.consensus.wire.keys` has the same length, but would load both libraries of signatures.
 _KEY_BYTES = 32
@@ -34,12 +38,27 @@ def find_key(argument: str, name: KeyName, members: MemberNames) -> bytes:
     return members.find_key(name, argument)
 
 
-def find_payee(name: KeyName, members: MemberNames) -> bytes:
+def find_payee(name: KeyName, members: MemberNames, argument: str = "to") -> bytes:
     """Return a payee's key, unless it looks mistyped, or anybody could sign for it."""
-    key = find_key("to", name, members)
+    if (key := find_key(argument, name, members)) in members.keys:
+        return key
+    from tmesh.consensus.wire.curve import flaw  # commands leave this check to the node
+
+    advice = "check it for a typo"
     for agent, known in enumerate(members.keys):
-        if key != known and sum(map(operator.eq, key, known)) > _KEY_BYTES // 2:
-            raise InvalidInput(f"to: it is almost the key of agent {agent}; check it for a typo")
+        if sum(map(operator.eq, key, known)) > _KEY_BYTES // 2:
+            raise InvalidInput(f"{argument}: it is almost the key of agent {agent}; {advice}")
     if reason := flaw(key):
-        raise InvalidInput(f"to: the key {key.hex()} {reason}; check it for a typo")
+        raise InvalidInput(f"{argument}: the key {key.hex()} {reason}; {advice}")
     return key
+
+
+def list_pairs(payees: Payees) -> list[tuple[KeyName, int]]:
+    """Return each payee's name and amount. Raises `InvalidInput` if `payees` has another shape."""
+    if isinstance(payees, Mapping):
+        return list(payees.items())
+    if isinstance(payees, Iterable) and not isinstance(payees, str | bytes):
+        pairs = list(payees)
+        if all(isinstance(pair, tuple | list) and len(pair) == 2 for pair in pairs):
+            return pairs
+    raise InvalidInput("payees must map each payee to its amount, or list such pairs")

@@ -50,7 +50,7 @@ class Payer:
         return await self._complete(WalletCall(call_id, order, is_issue=True))
 
     async def pay(self, order: PaymentOrder, call_id: str) -> Receipt:
-        """Pay, and raise `Refused` otherwise. An empty issuer means the only one that fits."""
+        """Pay, and raise `Refused` otherwise. An empty issuer means a bare name."""
         return await self._complete(WalletCall(call_id, order, is_issue=False))
 
     def look_up(self, call_id: str) -> Receipt | None:
@@ -79,6 +79,7 @@ class Payer:
 
     def _turn_away(self, call: WalletCall) -> Receipt:
         """Answer a call for which there is no room."""
+        self._records.load(call)
         try:
             if self.look_up(call.id) and (receipt := self._records.check_repeat(call)):
                 return receipt
@@ -96,57 +97,67 @@ class Payer:
                 return await run_call(self._service, partial(self._see_through, call))
             except Refused as refusal:
                 is_reused = refusal.cause == Cause.ID_REUSED
-                may_commit = refusal.may_commit or (is_reused and turns.callers > 1)
-                call_id = call.id if may_commit else None
-                named = Refused(refusal.cause, refusal.detail, may_commit, call_id)
+                is_open = is_reused and turns.callers > 1 and not refusal.committed
+                may_commit = refusal.may_commit or is_open
+                fate = may_commit, call.id if may_commit else None, refusal.committed
+                named = Refused(refusal.cause, refusal.detail, *fate)
                 if not is_reused:
                     turns.refusal = named
                 raise named from None
 
     async def _see_through(self, call: WalletCall) -> Receipt:
-        call.order = call.order._replace(nonce=self._records.derive_nonce(call.id))
+        self._records.load(call)
         receipt = await self._settle_stored(call)
         while receipt is None:
             planned = await self._planner.plan(call)
             if isinstance(planned, Receipt):
                 receipt = planned
-            else:
-                receipt = await self._try_transfer(call, planned)
-            call.order = call.order._replace(failures=call.order.failures + 1)
-        self._pin_bare_name(call, receipt.transfer)
+            elif (receipt := await self._try_transfer(call, planned)) is None:
+                call.order = call.order._replace(failures=call.order.failures + 1)
+        self._pin_bare_name(call, receipt.body)
         return receipt
 
     async def _settle_stored(self, call: WalletCall) -> Receipt | None:
         """Return the receipt of an earlier call with this id, or None if a new transfer is due."""
-        if (stored := self._service.file.find_call(call.id)) is None:
+        if (stored := call.stored) is None:
             return None
         if receipt := self._records.check_repeat(call):
             return receipt
         await await_signing(self._service)  # after a restore, a later transfer may have committed
         receipt = self._records.check_repeat(call)
-        return receipt or await self._planner.settler.settle(stored.entry, was_listed=True)
+        return receipt or await self._settle(call, stored.entry, was_listed=True)
 
     async def _try_transfer(self, call: WalletCall, entry: SignedTransfer) -> Receipt | None:
         """Store and list a call's new transfer. Return None if another must take its place."""
-        file = self._service.file
-        earlier = file.find_call(call.id)
-        file.write_call(call.id, StoredCall(entry, is_bare=not call.order.issuer))
-        has_pinned = self._pin_bare_name(call, Transfer.decode(entry.body))
+        earlier = call.stored
+        self._records.store(call, StoredCall(entry, is_bare=not call.order.issuer))
+        has_pinned = self._pin_bare_name(call, entry.body)
         try:
             try:
-                return await self._planner.settler.settle(entry)
+                return await self._settle(call, entry)
             except NotListed as failure:
-                file.write_call(call.id, earlier)
+                self._records.store(call, earlier)
                 raise failure.refusal from None
         except Refused as refusal:
             if has_pinned and not refusal.may_commit:  # it was no payment after all
-                file.write_usual_issuer(normalise_text(call.order.asset), None)
+                self._service.file.write_usual_issuer(normalise_text(call.order.asset), None)
             raise
 
-    def _pin_bare_name(self, call: WalletCall, transfer: Transfer) -> bool:
-        """Remember the issuer that a call's bare name has meant. Tell whether that is new."""
+    async def _settle(
+        self, call: WalletCall, entry: SignedTransfer, *, was_listed: bool = False
+    ) -> Receipt | None:
+        """Settle a call's transfer. After a restore, a forgotten one of its id may commit first."""
+        receipt = await self._planner.settler.settle(entry, was_listed=was_listed)
+        if receipt is None or receipt.body == entry.body:
+            return receipt
+        if (receipt := self._records.check_repeat(call)) is None:
+            raise self._service.file.describe_conflict()
+        return receipt
+
+    def _pin_bare_name(self, call: WalletCall, body: bytes) -> bool:
+        """Remember the issuer that a bare name has meant in a transfer. Tell if that is new."""
         file, name = self._service.file, normalise_text(call.order.asset)
         if call.order.issuer or file.find_usual_issuer(name) is not None:
             return False
-        file.write_usual_issuer(name, transfer.outputs[0].issuer)
+        file.write_usual_issuer(name, Transfer.decode(body).outputs[0].issuer)
         return True

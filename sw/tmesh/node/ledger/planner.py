@@ -110,14 +110,13 @@ class Planner:
         if order.issuer:
             return order
         file, name = self._service.file, normalise_text(order.asset)
+        if (usual := file.find_usual_issuer(name)) is not None:
+            return order._replace(issuer=usual)
         issuers = {key for spelling in {order.asset, name} for key in file.list_issuers(spelling)}
         if not issuers:
             raise Refused(Cause.NO_FUNDS, f"it is 0 {name}")
         if len(issuers) > 1:
             raise Refused(Cause.AMBIGUOUS_ASSET, "give the `issuer`, as the balance shows it")
-        if file.find_usual_issuer(name) not in (None, *issuers):
-            detail = "the last payment by this bare name had another issuer, so give the `issuer`"
-            raise Refused(Cause.AMBIGUOUS_ASSET, detail)
         return order._replace(issuer=issuers.pop())
 
     def _choose_spelling(self, order: PaymentOrder) -> PaymentOrder:
@@ -125,6 +124,6 @@ class Planner:
         name = normalise_text(order.asset)
         if name == order.asset:
             return order
-        list_holdings = partial(self._service.file.list_holdings, issuer=order.issuer)
-        suffices = sum(holding.amount for holding in list_holdings(order.asset)) >= order.amount
-        return order if suffices or not list_holdings(name) else order._replace(asset=name)
+        count = partial(self._wallet.count_spendable, order.issuer)
+        suffices = count(order.asset) >= order.amount
+        return order if suffices or not count(name) else order._replace(asset=name)

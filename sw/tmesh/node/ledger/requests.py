@@ -9,10 +9,10 @@ import secrets
 from collections.abc import Callable, Generator, Iterator, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal
 
 from tmesh.node.connection import stream_replies
-from tmesh.node.ledger.keys import KeyName, find_key, find_payee
+from tmesh.node.ledger.keys import KeyName, find_key
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.refusals import MayStillCommit
 from tmesh.support.errors import InvalidInput, LinkError, TMeshError
@@ -32,15 +32,6 @@ Replies = Generator[dict[str, Any]]
 Connector = Callable[[str, Any, float | None, Callable[[], None]], Replies]
 
 
-class Order(NamedTuple):
-    """The arguments that `issue` and `pay` hand to the node unchanged."""
-
-    amount: int
-    asset: str
-    memo: str
-    team: str | None
-
-
 class LedgerRequests:
     """Calls the ledger of the node in a folder. docs/formats/control.md describes the replies.
 
@@ -55,26 +46,17 @@ class LedgerRequests:
         self._timeout = timeout
         self._connect = self._connect_to_socket if connect is None else connect
 
-    def issue(
-        self, order: Order, to: KeyName | None, call_id: str | None, timeout: float | None
-    ) -> dict[str, Any]:
-        """Create an amount of the node's own asset, and return the commit."""
-        payee = None if to is None else find_payee(to, self._read_names()).hex()
-        arguments = order._asdict() | {"to": payee, "id": choose_id(call_id)}
-        return self.transfer("issue", arguments, timeout)
-
-    def pay(
+    def send_order(
         self,
-        order: Order,
-        to: KeyName,
-        issuer: KeyName | None,
-        call_id: str | None,
+        call: Literal["issue", "pay", "pay_many"],
+        *,
+        id: str | None,
         timeout: float | None,
+        **arguments: Any,
     ) -> dict[str, Any]:
-        """Pay from the node's coins, and return the commit."""
-        arguments = order._asdict() | {"to": find_payee(to, self._read_names()).hex()}
-        arguments |= self._name_key("issuer", issuer)
-        return self.transfer("pay", arguments | {"id": choose_id(call_id)}, timeout)
+        """Make a call of the wallet with the arguments of `Ledger`, and return the commit."""
+        arguments = self._name_keys(arguments) | {"id": choose_id(id)}
+        return self.transfer(call, arguments, timeout)
 
     def list_owned(
         self,
@@ -84,8 +66,9 @@ class LedgerRequests:
         issuer: KeyName | None = None,
     ) -> dict[str, Any]:
         """Return the reply with the holdings or the coins of the node, or of another `owner`."""
-        arguments = self._name_key("owner", owner) | self._name_key("issuer", issuer)
-        return self.ask("ledger", {call: arguments | ({} if asset is None else {"asset": asset})})
+        arguments = {"owner": owner, "asset": asset, "issuer": issuer}
+        given = {key: field for key, field in arguments.items() if field is not None}
+        return self.ask("ledger", {call: self._name_keys(given)})
 
     def look_up(self, call_id: str) -> dict[str, Any] | None:
         """Return the commit of a call, or None if it cannot commit. Raises `MayStillCommit`."""
@@ -142,16 +125,19 @@ class LedgerRequests:
     ) -> Replies:
         return stream_replies(self._folder, {command: arguments}, timeout, lambda _: on_sent())
 
-    def _name_key(self, argument: str, name: KeyName | None) -> dict[str, str]:
-        if name is None:
-            return {}
-        if argument == "owner" and name in (b"", ""):
-            return {argument: ""}
-        return {argument: find_key(argument, name, self._read_names()).hex()}
-
-    def _read_names(self) -> MemberNames:
+    def _name_keys(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a call's arguments with a hexadecimal key in place of each name of one."""
         # The node verifies its swarm file, and checks each payee's key against it.
-        return MemberNames(self._folder, verifies=False)
+        members = MemberNames(self._folder, verifies=False)
+        named = dict(arguments)
+        for argument, field in arguments.items():
+            if argument == "payees":
+                named[argument] = [(find_key(argument, to, members).hex(), n) for to, n in field]
+            elif argument == "owner" and field in (b"", ""):
+                named[argument] = ""
+            elif argument in ("to", "issuer", "owner") and field is not None:
+                named[argument] = find_key(argument, field, members).hex()
+        return named
 
 
 def choose_id(call_id: str | None) -> str:

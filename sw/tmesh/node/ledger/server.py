@@ -1,6 +1,7 @@
 """The command `ledger` of the control socket. docs/formats/control.md lists its calls."""
 
 import contextlib
+import inspect
 from collections.abc import AsyncGenerator
 from pathlib import Path
 from typing import Any
@@ -12,21 +13,25 @@ from tmesh.payments.account import HistoryRow
 from tmesh.payments.receipts import Receipt
 from tmesh.support.errors import InvalidInput
 
-_ORDER_OPTIONS = ("memo", "team", "id", "timeout")
 
-#: The required and the optional arguments of each call.
-LEDGER_ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
-    "issue": (("amount", "asset"), ("to", *_ORDER_OPTIONS)),
-    "pay": (("amount", "asset", "to"), ("issuer", *_ORDER_OPTIONS)),
-    "lookup": (("id",), ()),
-    "balance": ((), ("owner", "asset", "issuer")),
-    "coins": ((), ("owner",)),
+def _list_arguments(call: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the required and the optional arguments of a method of `Ledger`."""
+    _, *parameters = inspect.signature(getattr(Ledger, call)).parameters.values()
+    required = tuple(each.name for each in parameters if each.default is each.empty)
+    return required, tuple(each.name for each in parameters if each.name not in required)
+
+
+_WALLET_CALLS = "issue", "pay", "pay_many"
+
+#: The required and the optional arguments of each call. Most are those of its method.
+LEDGER_ARGUMENTS = {
+    **{
+        call: _list_arguments(call)
+        for call in (*_WALLET_CALLS, "lookup", "balance", "coins", "deposit", "history", "backup")
+    },
     "submit": (("body",), ("proofs", "timeout")),
     "receipt": (("id",), ()),
-    "deposit": (("receipt",), ()),
-    "history": ((), ("after", "limit")),
     "watch": ((), ("after", "ready")),
-    "backup": (("file",), ()),
 }
 
 
@@ -34,10 +39,8 @@ async def answer_call(ledger: Ledger, call: object) -> AsyncGenerator[dict[str, 
     """Yield the replies to one call, such as ``{"balance": {}}``."""
     name, arguments = _check_call(call)
     match name:
-        case "issue":
-            yield plain.describe_receipt(await ledger.issue(**arguments))
-        case "pay":
-            yield plain.describe_receipt(await ledger.pay(**arguments))
+        case _ if name in _WALLET_CALLS:
+            yield plain.describe_receipt(await getattr(ledger, name)(**arguments))
         case "lookup":
             yield _describe_known(await ledger.lookup(**arguments))
         case "balance":

@@ -59,24 +59,21 @@ class WalletTables(CheckedTables):
         return coins
 
     def list_own_coins(
-        self, issuer: bytes, asset: str, skipped: Container[bytes] = ()
+        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Container[bytes] = ()
     ) -> Generator[Coin]:
-        """Yield the owner's coins of one asset, the largest first, without the `skipped` ids."""
-        query = (
-            "SELECT id FROM wallet WHERE owner = ? AND issuer = ? AND asset = ? "
-            "ORDER BY amount DESC"
-        )
-        for (output_id,) in self._query(query, self.owner, issuer, asset):
+        """Yield the owner's coins of an asset in `teams`, largest first, except `skipped` ids."""
+        query = f"SELECT id FROM wallet WHERE {_match_coins(teams)} ORDER BY amount DESC"
+        for (output_id,) in self._query(query, self.owner, issuer, asset, *teams):
             if output_id not in skipped:
                 yield from map(_read_coin, self._list_rows(WALLET, "id = ?", output_id))
 
-    def count_own_coins(self, issuer: bytes, asset: str, min_amount: int, limit: int) -> int:
-        """Count up to `limit` of the owner's coins of one asset that have at least `min_amount`."""
-        query = (
-            "SELECT count(*) FROM (SELECT 1 FROM wallet "
-            "WHERE owner = ? AND issuer = ? AND asset = ? AND amount >= ? LIMIT ?)"
-        )
-        ((count,),) = self._query(query, self.owner, issuer, asset, min_amount, limit)
+    def count_own_coins(
+        self, issuer: bytes, asset: str, teams: Sequence[str], min_amount: int, limit: int
+    ) -> int:
+        """Count up to `limit` of those coins that have at least `min_amount`."""
+        coins = f"SELECT 1 FROM wallet WHERE {_match_coins(teams)} AND amount >= ? LIMIT ?"
+        values = self.owner, issuer, asset, *teams, min_amount, limit
+        ((count,),) = self._query(f"SELECT count(*) FROM ({coins})", *values)
         return count
 
     def has_own_coins(self, team: str) -> bool:
@@ -217,6 +214,10 @@ class WalletTables(CheckedTables):
             elif fields[0] > intact:
                 break
         self._write("DELETE FROM history WHERE position NOT BETWEEN 1 AND ?", [(intact,)])
+
+
+def _match_coins(teams: Sequence[str]) -> str:
+    return f"owner = ? AND issuer = ? AND asset = ? AND team IN ({', '.join('?' * len(teams))})"
 
 
 def _read_coin(row: Row) -> Coin:

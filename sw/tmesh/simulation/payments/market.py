@@ -188,7 +188,7 @@ class SimulatedMarket:
         target = self._draw_target(team)
         payee = self._rng.choice([a for a in self._residents[target] if a != payer] or [payer])
         amount = self._rng.randint(1, sum(coin.output.amount for coin in coins[:2]))
-        order = PaymentOrder(self._bank.public, CURRENCY, amount, self._keys[payee], team=target)
+        order = PaymentOrder(self._bank.public, CURRENCY, {self._keys[payee]: amount}, team=target)
         keeper, secret = self._simulation.keepers[payer], self._signers[payer].secret
         wallet = Wallet(keeper, secret, partial(self._rng.getrandbits, 64))
         wallet.reserved = self._reserved
@@ -230,8 +230,8 @@ class SimulatedMarket:
         """Return a random resident with its free coins, the largest first, or skip the request."""
         residents = self._residents[team]
         for agent in self._rng.sample(residents, len(residents)):
-            store = self._simulation.keepers[agent].store
-            owned = store.list_own_coins(self._bank.public, CURRENCY)
+            keeper = self._simulation.keepers[agent]
+            owned = keeper.store.list_own_coins(self._bank.public, CURRENCY, keeper.roster.prefixes)
             if coins := [coin for coin in owned if coin.id not in self._reserved]:
                 return agent, coins
         self.skipped += 1

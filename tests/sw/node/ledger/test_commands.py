@@ -223,6 +223,7 @@ def test_issue_pay_and_balance_load_no_heavy_module(tmp_path):
         ("issue", "9 credit", 0),
         ("pay", f"2 credit --to 0 --issuer 0 --timeout 500 --receipt {tmp_path / 'paid'}", 0),
         ("pay", "10 credit --to 0 --json", 1),
+        ("pay-many", "credit 0=2", 0),
         ("balance", "--owner 0", 0),
     ]
 

@@ -51,7 +51,8 @@ async def test_a_reused_id_says_whether_its_first_transfer_may_commit(tmp_path, 
         assert str(refusal).endswith("the transfer of the id rent may still commit")
         split()
         await ledger.pay(**same)
-        assert not (await expect_refusal(ledger.pay(**same | other), Cause.ID_REUSED)).may_commit
+        later = await expect_refusal(ledger.pay(**same | other), Cause.ID_REUSED)
+        assert (refusal.committed, later.committed, later.may_commit) == (False, True, False)
 
 
 @simulated
@@ -133,11 +134,13 @@ async def test_a_bare_name_never_switches_to_a_strangers_asset(tmp_path):
         await nodes[2].ledger.issue(1000, "credit", to=1)
     async with running(folders) as nodes:
         ledger = nodes[1].ledger
-        await expect_refusal(ledger.pay(30, "credit", 0, id="rent 2"), Cause.AMBIGUOUS_ASSET)
+        await expect_refusal(ledger.pay(30, "credit", 0, id="rent 2"), Cause.NO_FUNDS)
         assert await ledger.pay(30, "credit", 0, id="rent 1") == first
         await ledger.pay(30, "credit", 0, issuer=2, id="rent 2")
         await expect_refusal(ledger.pay(30, "credit", 0, id="rent 2"), Cause.ID_REUSED)
-        await expect_refusal(ledger.pay(30, "credit", 0), Cause.AMBIGUOUS_ASSET)
+        await expect_refusal(ledger.pay(30, "credit", 0), Cause.NO_FUNDS)
+        await nodes[0].ledger.issue(30, "credit", to=1)
+        assert (await ledger.pay(30, "credit", 0)).transfer.outputs[0].issuer == nodes[0].ledger.key
 
 
 @pytest.mark.parametrize(

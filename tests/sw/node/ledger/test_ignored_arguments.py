@@ -41,6 +41,7 @@ def test_a_clients_extra_data_gets_none(line):
         ('{"ledger": {"pay": {"amount": 1, "amount": 100}}}', "amount"),
         ('{"ledger": {"pay": {"id": "a"}, "pay": {"id": "b"}}}', "pay"),
         ('{"ledger": {"pay": {}}, "ledger": {"balance": {}}}', "ledger"),
+        ('{"ledger": {"pay_many": {"payees": {"2": 30, "2": 5}}}}', "2"),
     ],
 )
 def test_a_repeated_key_gets_a_warning(line, key):
