@@ -1,15 +1,14 @@
 """Drones pay for a landing pad, and lease it if their sensors believe that it is free.
 
 The swarm has a port and three drones, of which one is switched off. Each block therefore needs the
-vote of the port, which computes on the Verilated tensor engine. A double spend fails. Afterwards,
-the program checks the lease's receipt with the swarm file alone.
+vote of the port, which computes on the Verilated tensor engine. A double spend fails. When the
+holder crashes, the port takes the pad back. Afterwards, the program checks the lease's receipt with
+the swarm file alone.
 """
 
 import argparse
 import asyncio
-import contextlib
 import tempfile
-from functools import partial
 from pathlib import Path
 
 import tmesh
@@ -19,19 +18,36 @@ from tmesh.payments import Output, Receipt, Refused, Transfer
 
 FEE = 5
 
-# The probability that a pad is free, by the sensors of the port and of drones 1 and 2.
-IS_FREE = {"east pad": [0.9, 0.7, 0.8], "west pad": [0.1, 0.6, 0.2]}
+# The probability that a pad is free, by the sensors of the port and of each drone.
+IS_FREE = {"east pad": [0.9, 0.7, 0.8, 0.8], "west pad": [0.1, 0.6, 0.2, 0.3]}
 
 
-def judge_lease(agent, transfer, spent):
-    """Return an agent's belief in a transfer. A pad has no owner, so only beliefs guard it."""
-    pads = [output for output in spent if not output.owner]
-    if not pads:
-        return None  # an ordinary payment gets the default belief
-    (pad,) = pads
-    fee = Output(pad.issuer, "credit", FEE, owner=pad.issuer)
-    is_fair = pad in transfer.outputs and fee in transfer.outputs
-    return IS_FREE[pad.asset][agent] if is_fair else 0.0
+def hears(node, swarm, key):
+    """Tell whether a node hears the member with a key in hexadecimal digits."""
+    peers = node.status()["peers"].items()
+    heard = [node.agent, *(int(agent) for agent, peer in peers if peer["answers"])]
+    return any(swarm.members[agent].key == key for agent in heard)
+
+
+def make_node(home, swarm):
+    async def judge(transfer, spent):
+        """Return the belief in a transfer. A pad has no owner, so only beliefs guard it."""
+        if all(output.owner for output in spent):
+            return None  # an ordinary payment gets the default belief
+        pad, *coins = spent
+        if pad.owner or pad not in transfer.outputs or not all(coin.owner for coin in coins):
+            return 0.0
+        signers = {coin.owner.hex() for coin in coins}
+        # An output's id starts with that of its transfer, whose memo names the holder.
+        if holder := node.ledger.receipt(transfer.inputs[0][:32]).transfer.memo:
+            is_fair = not transfer.memo and (holder in signers or not hears(node, swarm, holder))
+        else:  # anybody can write any memo, so the new holder must have signed
+            fee = Output(pad.issuer, "credit", FEE, owner=pad.issuer)
+            is_fair = transfer.memo in signers and fee in transfer.outputs
+        return IS_FREE[pad.asset][node.agent] if is_fair else 0.0
+
+    node = tmesh.Node(home, judge=judge)
+    return node
 
 
 async def try_transfer(title, ledger, transfer):
@@ -58,7 +74,7 @@ async def lease_a_pad(nodes):
     for name in ("west pad", "east pad"):
         # One transfer pays and leases, so a refused lease costs nothing.
         pad = pads[name]
-        lease = Transfer([pad.id, coin.id], [pad.output, fee, change], memo="drone 1")
+        lease = Transfer([pad.id, coin.id], [pad.output, fee, change], memo=drone.key.hex())
         receipt = await try_transfer(f"drone 1 asks for the {name}", drone, lease)
     again = Transfer([coin.id], [coin.output._replace(owner=nodes[2].ledger.key)])
     await try_transfer("drone 1 spends that coin again", drone, again)
@@ -67,16 +83,22 @@ async def lease_a_pad(nodes):
     print("credit of the port and of drones 1 and 2:", *balances)
     status = nodes[0].status()
     print(f"blocks that the port fused on {status['device']}: {status['device_jobs']}")
+    return receipt
+
+
+async def run_nodes(homes, swarm):
+    port, holder, other, spare = (make_node(home, swarm) for home in homes)
+    async with port, other:
+        async with holder:
+            receipt = await lease_a_pad([port, holder, other])
+            pad = receipt.transfer.list_coins()[0]
+            take_back = Transfer([pad.id], [pad.output])
+            await try_transfer("the port takes the pad from drone 1", port.ledger, take_back)
+        async with spare:  # drone 1 is gone, so the quorum needs drone 3
+            while any(hears(node, swarm, receipt.transfer.memo) for node in (port, other)):
+                await asyncio.sleep(0.2)
+            await try_transfer("it tries again after drone 1 has crashed", port.ledger, take_back)
     return receipt.encoded
-
-
-async def run_nodes(homes):
-    async with contextlib.AsyncExitStack() as stack:
-        nodes = [
-            await stack.enter_async_context(tmesh.Node(home, judge=partial(judge_lease, agent)))
-            for agent, home in enumerate(homes)
-        ]
-        return await lease_a_pad(nodes)
 
 
 def verify_offline(encoded, swarm):
@@ -84,7 +106,8 @@ def verify_offline(encoded, swarm):
     receipt.verify(swarm)  # raises unless a quorum has committed the transfer
     lease = receipt.transfer
     signers = [str(agent) for agent in range(len(swarm.members)) if receipt.signers >> agent & 1]
-    print(f"verified offline: {lease.memo} holds the {lease.outputs[0].asset}")
+    holder = swarm.number(bytes.fromhex(lease.memo))
+    print(f"verified offline: drone {holder} has leased the {lease.outputs[0].asset}")
     print(f"the receipt has {len(encoded)} bytes, and is signed by the agents {', '.join(signers)}")
 
 
@@ -100,5 +123,5 @@ if __name__ == "__main__":
         settings.write_text(
             settings.read_text("utf-8").replace('device = "model"', engine), "utf-8"
         )
-        receipt = asyncio.run(run_nodes(homes[:3]))
-        verify_offline(receipt, Swarm.load(homes[0] / "swarm.json"))
+        swarm = Swarm.load(homes[0] / "swarm.json")
+        verify_offline(asyncio.run(run_nodes(homes, swarm)), swarm)

@@ -190,7 +190,9 @@ def test_drones_lease_the_free_pad_and_cannot_spend_a_coin_twice(run_example):
     assert "drone 1 spends that coin again: spent-input" in lines
     assert read_numbers(lines, "credit of the port and of drones 1 and 2:") == [85, 5, 10]
     assert read_numbers(lines, "blocks that the port fused on verilator:")[0] >= 10
-    assert "verified offline: drone 1 holds the east pad" in lines
+    assert "the port takes the pad from drone 1: disbelieved" in lines
+    assert "it tries again after drone 1 has crashed: commit" in lines
+    assert "verified offline: drone 1 has leased the east pad" in lines
     assert "signed by the agents 0, 1, 2" in lines
 
 
