@@ -1,6 +1,5 @@
 """`tmesh node`: set up, start and query one agent on a real network."""
 
-import contextlib
 import sys
 from functools import partial
 from pathlib import Path
@@ -108,7 +107,7 @@ def start(
         typer.Option(
             metavar="MODULE:FUNCTION",
             help="Ask this function for the node's belief in each transfer of the ledger. "
-            "The module may be a file, such as rules.py.",
+            "The module may be a file, such as rules.py. Default: `judge` in node.toml.",
         ),
     ] = None,
     vouch: Annotated[
@@ -123,14 +122,20 @@ def start(
     """Run the node of a folder until Ctrl-C."""
     import asyncio
 
+    from tmesh.node.home import SETTINGS, Home
+    from tmesh.node.ledger.judge_choice import PARAMETERS
     from tmesh.node.service import serve
     from tmesh.support.errors import InvalidInput
     from tmesh.support.plugins import load_function
 
-    if vouch and judge is None:
+    if (
+        vouch
+        and judge is None
+        and not ((folder / SETTINGS).exists() and Home(folder).settings.judge)
+    ):
         raise InvalidInput("--vouch needs --judge; a node without a judge vouches by itself")
-    callback = None if judge is None else load_function("--judge", judge, ("transfer", "spent"))
-    asyncio.run(serve(folder, callback, vouch))
+    callback = None if judge is None else load_function("--judge", judge, PARAMETERS)
+    asyncio.run(serve(folder, callback, vouch or None))
 
 
 @node.command()
@@ -340,34 +345,32 @@ def amend(
     ],
     timeout: Timeout = None,
 ) -> None:
-    """Approve a proposed change of members or rules, and wait until a quorum has approved it."""
+    """Approve a proposed change of members or rules, and wait until a quorum has approved it.
+
+    It first warns of a pause, of the last tolerated liar, and of departing owners and issuers.
+    """
     from tmesh.node.client import Client
-    from tmesh.node.ledger.calls import warn_of_lost_coins
     from tmesh.node.members import Swarm
     from tmesh.support import checks
-    from tmesh.support.errors import InvalidInput
 
     proposal = Swarm.load(swarm)
     client = Client(folder, None if timeout is None else checks.positive("timeout", timeout))
-    status = client.status()
-    quorum = status["quorum"]
-    for leaver in proposal.list_leavers() if "ledger" in status else ():
-        holdings = None
-        with contextlib.suppress(InvalidInput):
-            holdings = client.ledger.balance(leaver.key)
-        for warning in warn_of_lost_coins(leaver, holdings):
-            print(escape_controls(f"warning: {warning}"), file=sys.stderr)
+    quorum = client.status()["quorum"]
     if sys.stderr.isatty():
         print(
             f"waiting until {quorum} members have approved; Ctrl-C keeps this approval",
             file=sys.stderr,
         )
     try:
-        client.amend(proposal.model_dump_json())
+        client.amend(proposal.model_dump_json(), warn=_print_warning)
     except TimeoutError:
         print(f"tmesh: no change yet: it needs {quorum} approvals; this one stays", file=sys.stderr)
         raise typer.Exit(TIMED_OUT) from None
     print(_describe_amendment(proposal))
+
+
+def _print_warning(warning: str) -> None:
+    print(escape_controls(f"warning: {warning}"), file=sys.stderr)
 
 
 def _describe_amendment(swarm: "Swarm") -> str:

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import logging
 import socket
 import time
 from collections.abc import Callable, Generator, Iterator
@@ -33,6 +34,8 @@ from tmesh.node.streams.ticks import check_max_age
 from tmesh.node.team_frames import TeamFrames
 from tmesh.support import checks
 from tmesh.support.errors import LinkError
+
+log = logging.getLogger("tmesh.node")
 
 #: Seconds that `amend` waits for one status, which a stopping node may never send.
 STATUS_SECONDS = 1.0
@@ -183,13 +186,30 @@ class Client:
         reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
         return not reply["late"]
 
-    def amend(self, swarm: str) -> None:
+    def amend(self, swarm: str, *, warn: Callable[[str], object] | None = None) -> None:
         """Approve a change of the swarm's members, and wait until the swarm has decided on it.
 
-        `swarm` is the text of the proposed swarm file, which lists the new members.
+        `swarm` is the text of the proposed swarm file, which lists the new members. Before the
+        wait, `warn` gets each warning of `tmesh.Node.review`. By default, it logs them.
         """
         swarm = swarm.removeprefix("\N{BYTE ORDER MARK}")
-        reply = self._call("amend", swarm=swarm)
+        # The node approves only after its review, so a short timeout must not end that.
+        patient = Client(self.folder, self._timeout and self._timeout + RESTART_SECONDS)
+        connections: list[socket.socket] = []
+        is_reviewed = False
+        replies = patient._stream("amend", connections.append, swarm=swarm, warn_first=True)
+        try:
+            while "successor" not in (reply := next(replies)):
+                for warning in () if is_reviewed else reply["warnings"]:
+                    (warn or log.warning)(warning)
+                is_reviewed = True
+                connections[-1].settimeout(self._timeout)
+        except TimeoutError:
+            if is_reviewed:
+                raise
+            raise LinkError(f"{self.folder}: the node is too busy to approve; try again") from None
+        finally:
+            replies.close()
         if json.loads(swarm).get("sections") and reply["value"] != "no":
             self._await_swarm(reply["successor"])
 

@@ -211,10 +211,14 @@ class Control:
                 yield describe_result(await node.final(name, fields.get("number", 0)))
             case {"provisional": {"resource": str(name)} as fields}:
                 yield describe_result(await node.provisional(name, fields.get("number", 0)))
-            case {"amend": {"swarm": str(text)}}:
+            case {"amend": {"swarm": str(text)} as fields}:
                 proposal = Swarm.parse(text)
-                result = await node.amend(proposal)
-                yield {"successor": proposal.genesis.id.hex(), **describe_result(result)}
+                warnings = await node.review(proposal)
+                if fields.get("warn_first"):  # other callers take the first line for the result
+                    yield {"warnings": warnings}
+                result = await node.amend(proposal, review=False)
+                reply = {"successor": proposal.genesis.id.hex(), **describe_result(result)}
+                yield add_warnings(reply, warnings)
             case {"watch": _}:
                 async with contextlib.aclosing(node.watch()) as certificates:
                     async for certificate in certificates:

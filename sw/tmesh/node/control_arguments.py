@@ -24,7 +24,7 @@ ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "answer": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
     "final": (("resource",), ("number",)),
     "provisional": (("resource",), ("number",)),
-    "amend": (("swarm",), ()),
+    "amend": (("swarm",), ("warn_first",)),
     "watch": ((), ()),
     "questions": ((), ()),
     "certify_frames": (

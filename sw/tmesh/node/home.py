@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
+from pydantic import AfterValidator, BeforeValidator, Field, SerializeAsAny, model_validator
 
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.wire import Signer
@@ -30,6 +30,7 @@ from tmesh.support.settings import Settings, read_toml, within
 #: Files of a node's folder, beside `CARD` and `SWARM`.
 SECRET, SETTINGS, NEXT = "secret.key", "node.toml", "next.json"
 BELIEFS, SEALS, SUCCESSORS = "beliefs.log", "seals", "successors"
+JUDGED = "judged.txt"
 
 #: The settings file of a new node.
 TEMPLATE = """\
@@ -39,6 +40,9 @@ listen = "{listen}"
 # The device that fuses the evidence: "model", "verilator", "serial:PATH", "udp:HOST" or
 # "pynq:BITSTREAM".
 device = "model"
+
+# With a ledger: your function that states the node's belief in each transfer.
+# judge = "rules.py:judge"
 
 # Members that have moved since the swarm file was made: their old addresses, and the new ones.
 # [addresses]
@@ -54,6 +58,12 @@ def _check_config(name: str) -> str:
     if name != "default" and name not in RETIRED:
         core_config(name)
     return name
+
+
+def _check_judge(name: object) -> object:
+    if name is None or name is False or (isinstance(name, str) and ":" in name):
+        return name
+    raise InvalidInput(f'write "file.py:function", "module:function" or false, not {name!r}')
 
 
 class NodeSettings(Settings):
@@ -82,6 +92,13 @@ class NodeSettings(Settings):
     """In a swarm with a ledger and teams: whether the node keeps and passes on the blocks of `all`
     teams, or only those of its `own`. By default it follows all, except in a ledger of version 2
     with over eight teams."""
+    judge: Annotated[str | Literal[False] | None, BeforeValidator(_check_judge)] = None
+    """In a swarm with a ledger: the function that states the node's belief in each transfer, as
+    `file.py:function` relative to the node's folder, or as `module:function`. A node that has run
+    with a judge starts without one only if this is `false`."""
+    vouch: bool = False
+    """Also ask the judge before a block lists a transfer, which saves a block. Its answers must not
+    depend on their order."""
     byzantine: str = ""
     """For experiments: the kind of Byzantine agent that this node is, such as `stubborn`."""
     addresses: dict[str, Annotated[str, AfterValidator(checked_address)]] = Field(

@@ -48,15 +48,18 @@ def named(key: str, name: str, base: type, built_in: Mapping[str, type]) -> Any:
     return plugin
 
 
-def load_function(key: str, name: str, parameters: Sequence[str]) -> Callable[..., Any]:
-    """Load `module:function` or `file.py:function`. A module may lie in the working directory.
+def load_function(
+    key: str, name: str, parameters: Sequence[str], folder: Path = Path()
+) -> Callable[..., Any]:
+    """Load `module:function` or `file.py:function`, relative to `folder`. A module may lie there.
 
     Raises `InvalidInput` about the option `key`, unless the function takes these `parameters`.
     """
     module, _, attribute = name.rpartition(":")
     if not (module and attribute):
         raise InvalidInput(f"{key}: write module:function or file.py:function, not {name!r}")
-    function: Callable[..., Any] = _load_attribute(key, _find_in(Path(), name), "function")
+    found = f"{folder / module}:{attribute}" if module.endswith(".py") else _find_in(folder, name)
+    function: Callable[..., Any] = _load_attribute(key, found, "function")
     if not callable(function):
         raise InvalidInput(f"{key}: {name} is no function")
     try:

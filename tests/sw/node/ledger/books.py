@@ -25,6 +25,16 @@ async def running(folders, judges=None, **options):
         yield nodes
 
 
+def add_settings(folder, text):
+    with (folder / "node.toml").open("a") as settings:
+        settings.write(f"{text}\n")
+
+
+def dismiss_judges(folders):
+    for folder in folders:
+        add_settings(folder, "judge = false")
+
+
 async def count_coins(node, owner=None):
     """Return an owner's total of each asset's name, over all issuers and teams."""
     totals = Counter()

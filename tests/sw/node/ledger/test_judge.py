@@ -9,7 +9,7 @@ from unittest import mock
 import numpy as np
 import pytest
 
-from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
+from tests.sw.node.ledger.books import count_credit, dismiss_judges, make_swarm, read_state, running
 from tests.sw.node.ledger.test_calls import expect_refusal
 from tests.sw.node.swarms import simulated
 from tests.waiting import PATIENCE, run_patiently
@@ -50,6 +50,7 @@ async def test_the_beliefs_decide_and_a_refused_payment_can_never_commit(tmp_pat
     file = LedgerFile(next(folders[0].glob("*.ledger")), read_only=True)
     entry = file.find_call("a").entry
     file.close()
+    dismiss_judges(folders)
     async with running(folders) as nodes:  # all now believe in it, and a liar lists it again
         await expect_refusal(nodes[3].ledger.submit(entry), Cause.EXPIRED)
         assert await count_credit(nodes) == [100, 0, 0, 0]
