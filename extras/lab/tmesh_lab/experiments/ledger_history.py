@@ -1,8 +1,12 @@
-"""Gives the stopped nodes of a testnet a long ledger, by signing its blocks with their keys."""
+"""Gives the stopped nodes of a testnet a long ledger, by signing its blocks with their keys.
+
+It also runs as a script, so that an earlier release can be on its path, and write its own format.
+"""
 
 import contextlib
 import os
 import shutil
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -55,3 +59,7 @@ def write_history(folders: Sequence[Path], blocks: int) -> None:
             transfer = Transfer([transfer.list_coins()[0].id], [change, paid])
     for home in homes[1:]:
         shutil.copy(homes[0].ledger, home.ledger)
+
+
+if __name__ == "__main__":
+    write_history(list(map(Path, sys.argv[2:])), int(sys.argv[1]))
