@@ -95,8 +95,8 @@ def list_history_rows(
         before = _sum_by_owner(known, issuer, asset)
         after = _sum_by_owner(transfer.outputs, issuer, asset)
         is_known = spent is not None or not transfer.inputs
-        issued = max(after.total() - before.total(), 0) if is_known else 0
-        gain = after[key] - before[key]
+        issued = max(sum(after.values()) - sum(before.values()), 0) if is_known else 0
+        gain = after.get(key, 0) - before.get(key, 0)
         if gain > 0:
             payers = (before.keys() - {key}) | ({issuer} if issued else set())
             yield HistoryRow("in", gain, asset, issuer, _find_only(payers) or None, key, *commit)
@@ -107,11 +107,11 @@ def list_history_rows(
             yield HistoryRow("out", paid, asset, issuer, key, payee, *commit)
 
 
-def _sum_by_owner(outputs: Iterable[Output], issuer: bytes, asset: str) -> Counter[bytes]:
-    totals = Counter[bytes]()
+def _sum_by_owner(outputs: Iterable[Output], issuer: bytes, asset: str) -> dict[bytes, int]:
+    totals: dict[bytes, int] = {}
     for output in outputs:
         if output.issuer == issuer and output.asset == asset:
-            totals[output.owner] += output.amount
+            totals[output.owner] = totals.get(output.owner, 0) + output.amount
     return totals
 
 

@@ -1,6 +1,6 @@
 """The storage that a host provides for its ledgers. Writes become durable together, at `commit`."""
 
-from collections.abc import Container, Generator, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from tmesh.payments.account import HistoryRow, Holding
@@ -123,8 +123,8 @@ class LedgerStore(LogStore, Protocol):
         """Take those of some outputs out of the wallet that `team` keeps, and return them."""
 
     def list_own_coins(
-        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Container[bytes] = ()
-    ) -> Generator[Coin]:
+        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Collection[bytes] = ()
+    ) -> Iterator[Coin]:
         """Yield the member's coins of an asset in `teams`, largest first, except `skipped` ids."""
 
     def count_own_coins(

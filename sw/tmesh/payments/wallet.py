@@ -1,6 +1,5 @@
 """Choosing the coins of a member's payments, so that its owner need not think of outputs."""
 
-import contextlib
 import itertools
 import math
 from collections import Counter, defaultdict
@@ -105,13 +104,12 @@ class Wallet:
         free = defaultdict[str, list[Coin]](list)
         totals = Counter[str]()
         coins = store.list_own_coins(order.issuer, order.asset, teams, self.reserved)
-        with contextlib.closing(coins):  # a refusal's traceback would keep the query open
-            for coin in itertools.islice(coins, _MAX_PLANNED_COINS):
-                team = coin.output.team
-                free[team].append(coin)
-                totals[team] += coin.output.amount
-                if team in sources and totals[team] >= amount:
-                    break
+        for coin in itertools.islice(coins, _MAX_PLANNED_COINS):
+            team = coin.output.team
+            free[team].append(coin)
+            totals[team] += coin.output.amount
+            if team in sources and totals[team] >= amount:
+                break
         home = max(sources, key=totals.__getitem__)
         if totals[home] >= amount and len(free[home]) <= MAX_ENDS:
             pieces = self._count_pieces(order, teams, waiting, further)

@@ -5,6 +5,7 @@ import dataclasses
 import pytest
 
 from tests.sw.consensus.sections.harness import STAND_IN
+from tests.sw.consensus.wire import edwards
 from tmesh import merge
 from tmesh.consensus.wire import curve
 from tmesh.fusion import encode_evidence
@@ -39,8 +40,8 @@ UPGRADED_TEAMS = TEAM_GENESIS, make_genesis(KEYS[:13], TEAMS, previous=TEAM_GENE
 
 def list_small_points():
     """Return all eight points whose order divides 8, by multiplying others with the prime order."""
-    points = filter(None, (curve._decode_point(y.to_bytes(32, "little")) for y in range(2, 99)))
-    small = (curve._multiply_point(curve.ORDER, point) for point in points)
+    points = filter(None, (edwards.decode_point(y.to_bytes(32, "little")) for y in range(2, 99)))
+    small = (edwards.multiply_point(edwards.ORDER, point) for point in points)
     return {
         (x * pow(z, -1, curve.P) % curve.P, y * pow(z, -1, curve.P) % curve.P)
         for x, y, z, _ in small

@@ -1,7 +1,9 @@
 """The part of a node's file `*.ledger` that concerns its owner: coins, calls and the history."""
 
+import bisect
+import itertools
 from collections import Counter
-from collections.abc import Container, Generator, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 from zlib import crc32
@@ -31,12 +33,23 @@ class StoredCall(NamedTuple):
     is_bare: bool = False
 
 
+class _Ranking(NamedTuple):
+    """The largest coins of one asset, up to `limit` of them."""
+
+    limit: int
+    ids: list[bytes]
+    negated_amounts: list[int]  #: they ascend, as `bisect` needs
+
+
 class WalletTables(CheckedTables):
     """The wallet of the member with the public key `owner`; see `LedgerFile`."""
 
     def __init__(self, path: Path | None, owner: bytes, *, read_only: bool) -> None:
         super().__init__(path, read_only=read_only)
         self.owner = owner
+        #: By issuer, asset and teams, until the owner's coins change. Without them, each payment of
+        #: a burst would read the coins that all earlier ones have reserved.
+        self._rankings: dict[tuple[object, ...], _Ranking] = {}
 
     # Coins
 
@@ -59,22 +72,37 @@ class WalletTables(CheckedTables):
         return coins
 
     def list_own_coins(
-        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Container[bytes] = ()
-    ) -> Generator[Coin]:
+        self, issuer: bytes, asset: str, teams: Sequence[str], skipped: Collection[bytes] = ()
+    ) -> Iterator[Coin]:
         """Yield the owner's coins of an asset in `teams`, largest first, except `skipped` ids."""
-        query = f"SELECT id FROM wallet WHERE {_match_coins(teams)} ORDER BY amount DESC"
-        for (output_id,) in self._query(query, self.owner, issuer, asset, *teams):
-            if output_id not in skipped:
-                yield from map(_read_coin, self._list_rows(WALLET, "id = ?", output_id))
+        seen = 0
+        while ids := self._rank_coins(issuer, asset, teams, seen + len(skipped) + 1).ids[seen:]:
+            seen += len(ids)
+            for output_id in itertools.filterfalse(skipped.__contains__, ids):
+                if (output := self.find_coin(output_id)) is not None:
+                    yield Coin(output_id, output)
 
     def count_own_coins(
         self, issuer: bytes, asset: str, teams: Sequence[str], min_amount: int, limit: int
     ) -> int:
         """Count up to `limit` of those coins that have at least `min_amount`."""
-        coins = f"SELECT 1 FROM wallet WHERE {_match_coins(teams)} AND amount >= ? LIMIT ?"
-        values = self.owner, issuer, asset, *teams, min_amount, limit
-        ((count,),) = self._query(f"SELECT count(*) FROM ({coins})", *values)
-        return count
+        ranking = self._rank_coins(issuer, asset, teams, limit)
+        return min(bisect.bisect_right(ranking.negated_amounts, -min_amount), limit)
+
+    def _rank_coins(self, issuer: bytes, asset: str, teams: Sequence[str], count: int) -> _Ranking:
+        """Return at least the `count` largest of the owner's coins, or else all of them."""
+        key = issuer, asset, *teams
+        ranking = self._rankings.get(key)
+        if ranking is None or len(ranking.ids) == ranking.limit < count:
+            query = (
+                "SELECT id, ifnull(-amount, 0) FROM wallet "
+                "WHERE owner = ? AND issuer = ? AND asset = ? "
+                f"AND team IN ({', '.join('?' * len(teams))}) ORDER BY amount DESC, id DESC LIMIT ?"
+            )
+            rows = list(self._query(query, self.owner, *key, 2 * count))
+            ranking = _Ranking(2 * count, [row[0] for row in rows], [row[1] for row in rows])
+            self._rankings[key] = ranking
+        return ranking
 
     def has_own_coins(self, team: str) -> bool:
         """Tell whether a team keeps any of the owner's coins."""
@@ -122,6 +150,8 @@ class WalletTables(CheckedTables):
         for _, output in coins:
             if output.owner == self.owner:
                 changes[output.asset, output.issuer, output.team] += sign * output.amount
+        if changes:
+            self._rankings.clear()
         condition = "asset = ? AND issuer = ? AND team = ?"
         for key, change in changes.items():
             row = self._find_row(HOLDINGS, condition, *key)
@@ -214,10 +244,6 @@ class WalletTables(CheckedTables):
             elif fields[0] > intact:
                 break
         self._write("DELETE FROM history WHERE position NOT BETWEEN 1 AND ?", [(intact,)])
-
-
-def _match_coins(teams: Sequence[str]) -> str:
-    return f"owner = ? AND issuer = ? AND asset = ? AND team IN ({', '.join('?' * len(teams))})"
 
 
 def _read_coin(row: Row) -> Coin:

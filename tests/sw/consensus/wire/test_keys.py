@@ -6,9 +6,10 @@ import numpy as np
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
+from tests.sw.consensus.wire.edwards import ORDER, P, add_points, decode_point, find_flaw
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire import keys as module
-from tmesh.consensus.wire.curve import ORDER, P, _add_points, _decode_point, flaw
+from tmesh.consensus.wire.curve import flaw
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 PUBLIC = [signer.public for signer in SIGNERS]
@@ -136,8 +137,22 @@ def test_the_base_point_and_its_negative_decode_to_the_coordinates_of_rfc_8032()
     x = 15112221349535400772501151409588531511454012693041857206046113283949847762202
     y = 4 * pow(5, -1, P) % P
     for sign, expected in enumerate([x, P - x]):
-        point = _decode_point((y | sign << 255).to_bytes(32, "little"))
+        point = decode_point((y | sign << 255).to_bytes(32, "little"))
         assert point == (expected, y, 1, expected * y % P)
+
+
+def test_the_check_of_a_key_agrees_with_plain_arithmetic() -> None:
+    rng = np.random.default_rng(2)
+    keys = [bytes.fromhex(key) for key in TORSION + OTHER_ENCODINGS]
+    keys += [rng.bytes(32) for _ in range(100)]
+    ys = *range(19), *range(P - 19, 2**255)
+    keys += [(y | sign << 255).to_bytes(32, "little") for y in ys for sign in (0, 1)]
+    for key in PUBLIC:
+        for small in TORSION:
+            x, y, z, _ = add_points(decode_point(key), decode_point(bytes.fromhex(small)))
+            x, y = x * pow(z, -1, P) % P, y * pow(z, -1, P) % P
+            keys.append((y | (x & 1) << 255).to_bytes(32, "little"))
+    assert list(map(flaw, keys)) == list(map(find_flaw, keys))
 
 
 def test_each_small_point_is_refused_for_its_own_reason() -> None:
@@ -200,9 +215,9 @@ def test_a_verdict_is_remembered_for_its_key_message_and_signature_up_to_a_limit
 
 
 def test_a_sum_of_points_is_that_of_the_affine_formula() -> None:
-    one, other = (_decode_point(key) for key in PUBLIC[:2])
+    one, other = (decode_point(key) for key in PUBLIC[:2])
     (x1, y1, _, _), (x2, y2, _, _) = one, other
     term = -121665 * pow(121666, -1, P) * x1 * x2 * y1 * y2
     x, y = (x1 * y2 + x2 * y1) * pow(1 + term, -1, P), (y1 * y2 + x1 * x2) * pow(1 - term, -1, P)
-    total = _add_points(one, other)
+    total = add_points(one, other)
     assert total == tuple(value * total[2] % P for value in (x, y, 1, x * y))

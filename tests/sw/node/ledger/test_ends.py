@@ -221,7 +221,7 @@ async def test_an_enumeration_serves_as_an_asset_and_as_an_id(tmp_path):
 async def test_a_node_restarts_while_its_caller_holds_a_refusal(tmp_path):
     folders = make_swarm(tmp_path, 1)
     async with running(folders) as (node,):
-        for _ in range(2):  # the plan stops at the first coin, so its cursor stays open
+        for _ in range(2):  # the plan stops at the first coin, and must leave no query open
             await node.ledger.issue(10, "credit")
         with pytest.raises(Refused, match="unknown-team") as held:
             await node.ledger.pay(1, "credit", 0, team="nowhere/")
