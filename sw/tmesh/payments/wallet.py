@@ -101,8 +101,8 @@ class Wallet:
         # Anybody can send coins into a foreign team, which may never release them.
         near = [holding for holding in holdings if holding.team in sources]
         teams = [each.team for each in (near if _sum_holdings(near) >= amount else holdings)]
-        free = defaultdict[str, list[Coin]](list)
-        totals = Counter[str]()
+        free: dict[str, list[Coin]] = defaultdict(list)
+        totals = dict.fromkeys([*sources, *teams], 0)
         coins = store.list_own_coins(order.issuer, order.asset, teams, self.reserved)
         for coin in itertools.islice(coins, _MAX_PLANNED_COINS):
             team = coin.output.team
@@ -116,12 +116,12 @@ class Wallet:
             payment = self._build_payment(order, home, free[home], waiting[:pieces])
             if payment.size <= MAX_ENTRY_BYTES:
                 return PaymentPlan(payment)
-        if totals.total() < amount and sum(map(len, free.values())) < _MAX_PLANNED_COINS:
+        if sum(totals.values()) < amount and sum(map(len, free.values())) < _MAX_PLANNED_COINS:
             if not self.reserved:
                 raise store.describe_conflict()
             return PaymentPlan()
         if totals[home] >= amount:
-            free = defaultdict(list, {home: free[home]})
+            free = {home: free[home]}
         moving = order._replace(memo="", team=home)
         merges = [merge for coins in free.values() for merge in self._build_merges(coins, moving)]
         if not merges:

@@ -55,7 +55,9 @@ class Planner:
             while True:
                 self._waiting[name][ticket] = call.order.amount
                 await asyncio.sleep(0)  # calls that start together then know of each other
-                async with self._locks.setdefault(name, asyncio.Lock()):
+                if (lock := self._locks.get(name)) is None:
+                    lock = self._locks[name] = asyncio.Lock()
+                async with lock:
                     del self._waiting[name][ticket]
                     plan = await self._await_plan(call)
                     if isinstance(plan, Receipt):
