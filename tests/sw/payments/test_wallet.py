@@ -121,6 +121,61 @@ def test_imports_whose_receipts_overfill_an_entry_are_merged_first():
     assert list_amounts(bench, KEYS[5]) == [16]
 
 
+def hold_coins_at_home_and_abroad(foreign_issues):
+    """Return a member of team b with a coin of 5 there, and 16 coins of 9 in c for each issue."""
+    payer, bench = Bench(TEAM_GENESIS), Bench(TEAM_GENESIS, me=KEYS[4])
+    outputs = 16 * [credit(9, KEYS[4], "c")]
+    for result in payer.judge(*(payer.sign([], outputs, [ISSUER]) for _ in range(foreign_issues))):
+        deliver(bench, result.receipt, "c")
+    bench.issue(credit(5, KEYS[4], "b"))
+    return bench
+
+
+@pytest.mark.parametrize("foreign_issues", [1, 17])
+def test_larger_coins_in_a_foreign_team_do_not_crowd_out_an_own_one(foreign_issues):
+    bench = hold_coins_at_home_and_abroad(foreign_issues)
+    assert len(list_amounts(bench, KEYS[4])) == 1 + 16 * foreign_issues
+    assert pay(bench, order(4, KEYS[5])) == 0
+
+
+def test_coins_in_a_halted_ledger_pay_nothing_and_block_nothing():
+    bench = hold_coins_at_home_and_abroad(1)
+    bench.keeper.replicas["c"].halted = "its team has too many liars"
+    for amount, cause in (6, Cause.HALTED), (150, Cause.NO_FUNDS):
+        with pytest.raises(Refused) as refusal:
+            open_wallet(bench).plan_payment(order(amount, KEYS[5]))
+        assert (refusal.value.cause, refusal.value.may_commit) == (cause, False)
+    assert pay(bench, order(5, KEYS[5])) == 0
+
+
+def test_a_member_of_two_teams_avoids_the_halted_one():
+    bench = Bench(TEAM_GENESIS, me=KEYS[3])
+    bench.issue(credit(5, KEYS[3], "a"), credit(9, KEYS[3], "b"))
+    bench.keeper.replicas["b"].halted = "its team has too many liars"
+    wallet = open_wallet(bench)
+    payment = order(4, KEYS[6])
+    for entry in wallet.plan_payment(payment).payment, wallet.plan_issue(payment):
+        transfer = Transfer.decode(entry.body)
+        assert (transfer.team, transfer.outputs[0].team) == ("a", "c")
+
+
+def test_each_payment_of_a_burst_takes_the_largest_coin_that_is_free():
+    bench = Bench(me=ALICE)
+    coins = bench.issue_coins(*(credit(amount) for amount in range(16, 0, -1)))
+    wallet = open_wallet(bench)
+
+    def reserve():
+        inputs = Transfer.decode(wallet.plan_payment(order(1)).payment.body).inputs
+        wallet.reserved.update(inputs)
+        return inputs
+
+    assert [reserve() for _ in range(12)] == [(coin.id,) for coin in coins[:12]]
+    wallet.reserved.remove(coins[3].id)
+    assert reserve() == (coins[3].id,)
+    (new,) = bench.issue_coins(credit(99))
+    assert (reserve(), reserve()) == ((new.id,), (coins[12].id,))
+
+
 def test_a_coin_in_a_foreign_team_moves_home_before_it_pays():
     payer, foreign = Bench(TEAM_GENESIS), Bench(TEAM_GENESIS, me=KEYS[7])
     bench = Bench(TEAM_GENESIS, me=KEYS[4])

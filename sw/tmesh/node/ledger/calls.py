@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from functools import partial
 from pathlib import Path
 from typing import overload
@@ -23,7 +23,6 @@ from tmesh.node.ledger.requests import check_id, choose_id
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.waits import await_verdict, catch_up, run_call, run_query
 from tmesh.node.member_names import MemberNames
-from tmesh.node.members import Member
 from tmesh.payments.account import Cursor, HistoryRow
 from tmesh.payments.account import Holding as Holding
 from tmesh.payments.account import sum_coins as sum_coins
@@ -329,19 +328,6 @@ class Ledger:
             raise MayStillCommit(f"no verdict after {seconds:g} s, as {cause}", call_id) from None
         except (LinkError, FileError) as error:
             raise MayStillCommit(str(error), call_id) from error
-
-
-def warn_of_lost_coins(leaver: Member, holdings: Iterable[Holding] | None) -> list[str]:
-    """Warn of each of the `holdings` of a member that a proposal removes; None means unknown."""
-    member = f"the departing member {leaver.address}"
-    advice = "run `tmesh ledger sweep` on its machine, and destroy its key once that has committed"
-    if holdings is None:
-        return [f"{member} may own coins in teams without this node; {advice}"]
-    return [
-        f"{member} owns {holding.amount:,} {holding.asset} of {holding.issuer.hex()}, which only "
-        f"its key can spend; {advice}"
-        for holding in holdings
-    ]
 
 
 def _check_asset(asset: object) -> str:

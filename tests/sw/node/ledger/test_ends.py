@@ -11,6 +11,7 @@ from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
 from tests.sw.node.swarms import simulated, split
 from tmesh.node.home import Home
 from tmesh.node.ledger import payer
+from tmesh.node.ledger.settler import Settler
 from tmesh.payments import Cause, MayStillCommit, Output, Refused, Transfer, queue
 
 DECOMPOSED = "Gebu\N{COMBINING DIAERESIS}hr"
@@ -53,6 +54,28 @@ async def test_a_reused_id_says_whether_its_first_transfer_may_commit(tmp_path, 
         await ledger.pay(**same)
         later = await expect_refusal(ledger.pay(**same | other), Cause.ID_REUSED)
         assert (refusal.committed, later.committed, later.may_commit) == (False, True, False)
+
+
+@pytest.mark.parametrize("amount", [30, 31])
+@simulated
+async def test_a_call_checks_another_commit_that_has_its_nonce(tmp_path, monkeypatch, amount):
+    """That is the fate of a restored node's call, whose forgotten transfer commits first."""
+
+    async def commit_forgotten_transfer(settler, entry, was_listed):
+        transfer = Transfer.decode(entry.body)
+        paid, change = transfer.outputs
+        outputs = paid._replace(amount=amount), change._replace(amount=100 - amount)
+        return await node.ledger.submit(transfer._replace(outputs=outputs, expiry=99))
+
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        await node.ledger.issue(100, "credit")
+        monkeypatch.setattr(Settler, "settle", commit_forgotten_transfer)
+        call = node.ledger.pay(30, "credit", BOB.public, id="rent")
+        if amount == 30:
+            assert (await call).transfer.expiry == 99
+        else:
+            assert (await expect_refusal(call, Cause.ID_REUSED)).committed
+        assert await count_credit([node]) == [100 - amount]
 
 
 @simulated

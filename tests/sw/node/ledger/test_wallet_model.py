@@ -29,6 +29,7 @@ def test_wallets_keep_their_rules_through_kills_splits_and_changes(tmp_path, see
     run = run_seed(tmp_path, seed)
     assert run.oracle.breaches == []
     assert len(run.oracle.payments) > 20
+    assert any(payment.order.others for payment in run.oracle.payments)
     assert all(run.events[end] for end in RARE_ENDS)
 
 

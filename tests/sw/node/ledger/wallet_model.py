@@ -123,8 +123,9 @@ class WalletRun:
             if order is None:
                 outcome = await node.ledger.lookup(invoice.id)
             else:
-                method = node.ledger.issue if order.is_issue else node.ledger.pay
                 arguments = self._spell(order, invoice, payer.swarm)
+                method = node.ledger.pay_many if "payees" in arguments else node.ledger.pay
+                method = node.ledger.issue if order.is_issue else method
                 outcome = await method(**arguments, id=invoice.id, timeout=timeout)
         except (Refused, MayStillCommit) as error:
             outcome = error
@@ -145,17 +146,22 @@ class WalletRun:
     def _spell(self, order, invoice, swarm):
         """Return an order's arguments, in one of the ways that mean the same payment."""
         arguments = {
-            "amount": order.amount,
             "asset": unicodedata.normalize(self.rng.choice(["NFC", "NFD"]), order.asset),
-            "to": self._name_key(order.payee, swarm),
             "memo": order.memo,
             "team": order.team,
         }
+        pairs = [(self._name_key(key, swarm), amount) for key, amount in order.shares.items()]
+        if order.others or (not order.is_issue and self.rng.random() < 0.2):
+            self.rng.shuffle(pairs)
+            arguments["payees"] = self.rng.choice([list, dict])(pairs)
+        else:
+            ((arguments["to"], arguments["amount"]),) = pairs
         is_ambiguous = sum(name == order.asset for _, name in self._assets) > 1
         if not order.is_issue and (is_ambiguous or self.rng.random() < 0.5):
             arguments["issuer"] = self._name_key(order.issuer, swarm)
         if invoice.receipts and order.is_met_by(transfer := invoice.receipts[0].transfer):
-            arguments["team"] = self.rng.choice([None, transfer.outputs[0].team])
+            teams = {output.team for output in transfer.outputs[: len(pairs)]}
+            arguments["team"] = self.rng.choice([None, *teams]) if len(teams) == 1 else None
         return arguments
 
     def _name_key(self, key, swarm):
@@ -205,20 +211,24 @@ class WalletRun:
                 callers.create_task(self._keep_calling(invoice, again, delay))
 
     def _draw_order(self, invoice, issuer, asset):
-        payee = self.rng.choice([STRANGER, *(machine.key for machine in self.swarm.machines)])
+        keys = [STRANGER, *(machine.key for machine in self.swarm.machines)]
+        payee, *further = self.rng.sample(keys, self.rng.choice([1, 1, 1, 2, 4]))
         is_issue = issuer == invoice.payer and self.rng.random() < 0.6
         amount = self.rng.randint(1, self.rng.choice([9, 9, 9, 120]))
-        teams = self.swarm.list_teams(payee)
+        others = () if is_issue else tuple((key, self.rng.randint(1, 4)) for key in further)
+        teams = [] if others else self.swarm.list_teams(payee)
         team = self.rng.choice(teams) if teams and self.rng.random() < 0.2 else None
         memo = f"{invoice.name};"
-        return Order(is_issue, invoice.payer, payee, issuer, asset, amount, memo, team)
+        return Order(is_issue, invoice.payer, payee, issuer, asset, amount, memo, team, others)
 
     def _alter(self, order):
         """Return an order that differs in one argument."""
         changes = [{"amount": order.amount + 1}, {"memo": f"{order.memo} again"}]
-        if order.payee != STRANGER:
+        if STRANGER not in order.shares:
             changes.append({"payee": STRANGER})
-        if order.issuer == order.payer:
+        if order.others and order.others[-1][0] != order.payer:
+            changes.append({"others": order.others[:-1]})
+        if order.issuer == order.payer and not order.others:
             changes.append({"is_issue": not order.is_issue})
         if not order.is_issue:
             others = [asset for asset in self._assets if asset != (order.issuer, order.asset)]
@@ -368,9 +378,12 @@ class WalletRun:
 
     async def _deposit_receipts(self):
         """Hand a payee each receipt that the manual does not promise it: of teams without it."""
+        payers = {invoice.name: invoice.payer for invoice in self.oracle.invoices}
         for transfer_id, (transfer, team, _, _) in sorted(self._merge().transfers.items()):
-            paid = transfer.outputs[0]
-            for payee in self.swarm.members:
+            payer = payers.get(transfer.memo.partition(";")[0])
+            first, *later = transfer.outputs
+            outputs = [first, *(output for output in later if output.owner != payer)]
+            for paid, payee in itertools.product(outputs, self.swarm.members):
                 is_outside = {team, paid.team}.isdisjoint(self.swarm.list_teams(payee.key))
                 if payee.key == paid.owner and transfer.memo and is_outside:
                     known = (each.node.ledger.receipt(transfer_id) for each in self.swarm.members)

@@ -37,13 +37,27 @@ class Order(NamedTuple):
     memo: str
     #: The team that is to keep the payee's output, or None for any.
     team: str | None = None
+    #: The further payees of `pay_many`, each as a key and its amount.
+    others: tuple = ()
+
+    @property
+    def shares(self):
+        """The amount of each payee."""
+        return {self.payee: self.amount, **dict(self.others)}
+
+    @property
+    def outflow(self):
+        """The amount that goes to other keys than the payer's."""
+        return sum(amount for payee, amount in self.shares.items() if payee != self.payer)
 
     def is_met_by(self, transfer):
         """Tell whether a transfer pays exactly this, and returns all else to the payer."""
-        paid, *change = transfer.outputs
+        count = len(self.shares)
+        paid, change = transfer.outputs[:count], transfer.outputs[count:]
         return (
-            paid[:4] == (self.issuer, self.asset, self.amount, self.payee)
-            and self.team in (None, paid.team)
+            {output.owner: output.amount for output in paid} == self.shares
+            and all(output[:2] == (self.issuer, self.asset) for output in paid)
+            and all(self.team in (None, output.team) for output in paid)
             and (transfer.memo, not transfer.inputs) == (self.memo, self.is_issue)
             and all(output.owner == self.payer for output in change)
         )
@@ -51,7 +65,7 @@ class Order(NamedTuple):
 
 @dataclasses.dataclass
 class Call:
-    """One call of `pay` or `issue`, or of `lookup` if it has no `order`. Times are simulated."""
+    """One call that pays or issues, or of `lookup` if it has no `order`. Times are simulated."""
 
     order: Order | None
     began: float
@@ -201,14 +215,13 @@ class WalletOracle:
             if time < call.began and row.direction == "in" and (row.issuer, row.asset) == asset
         )
         spent = sum(
-            paid.amount
+            paid.outflow
             for paid, *_, certified_at in self.payments
             if (paid.payer, paid.issuer, paid.asset) == (order.payer, *asset)
             and not paid.is_issue
-            and paid.payee != paid.payer
             and certified_at <= call.ended
         )
-        return income - spent >= order.amount
+        return income - spent >= sum(order.shares.values())
 
     # Balances
 
@@ -217,9 +230,10 @@ class WalletOracle:
         balances = Counter()
         for order, *_, certified_at in self.payments:
             if certified_at <= until:
-                balances[order.payee, order.issuer, order.asset] += order.amount
-                if not order.is_issue:
-                    balances[order.payer, order.issuer, order.asset] -= order.amount
+                for payee, amount in order.shares.items():
+                    balances[payee, order.issuer, order.asset] += amount
+                    if not order.is_issue:
+                        balances[order.payer, order.issuer, order.asset] -= amount
         return {account: amount for account, amount in balances.items() if amount}
 
     def check_balance(self, name, key, holdings, time):
@@ -276,14 +290,12 @@ class WalletOracle:
 
     def _list_rows(self, key):
         for order, transfer_id, team, height, _ in self.payments:
-            if order.payer == order.payee:
-                direction = "in" if order.is_issue and key == order.payee else None
-            else:
-                direction = {order.payee: "in", order.payer: "out"}.get(key)
-            if direction:
-                money = order.amount, order.asset, order.issuer
-                commit = order.memo, team, height, transfer_id
-                yield direction, *money, order.payer, order.payee, *commit
+            asset, commit = (order.asset, order.issuer), (order.memo, team, height, transfer_id)
+            if key in order.shares and (key != order.payer or order.is_issue):
+                yield "in", order.shares[key], *asset, order.payer, key, *commit
+            elif key == order.payer and (payees := list(order.shares.keys() - {key})):
+                payee = payees[0] if len(payees) == 1 else None
+                yield "out", order.outflow, *asset, key, payee, *commit
 
 
 def _show(balances):
