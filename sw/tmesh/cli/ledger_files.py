@@ -1,5 +1,6 @@
 """The commands of `tmesh ledger` that read nodes' files, and need no running node."""
 
+import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -26,6 +27,39 @@ def backup(
 
     check_files({"the backup": file}, content=LEDGER)
     back_up_ledger(folder, file, force)
+
+
+def restore(
+    folder: Folder,
+    file: Annotated[Path, typer.Argument(help="A backup of this node, or of any member.")],
+    force: Annotated[
+        bool,
+        typer.Option(
+            "--force",
+            help="Forget the slots that are still missing. A coin may then be paid twice.",
+        ),
+    ] = False,
+) -> None:
+    """Verify a backup, and make it the ledger of a stopped node or of a future member.
+
+    The intact blocks and calls of the node's old file stay.
+    """
+    from rich.console import Console
+
+    from tmesh.consensus.teams.rounds import name_team
+    from tmesh.node.ledger.restore import restore_ledger
+
+    warnings: list[str] = []
+    with Console(stderr=True).status("verifying") as spinner:
+
+        def show(blocks: int) -> None:
+            spinner.update(f"verifying: {blocks:,} blocks are applied")
+
+        heights = restore_ledger(folder, file, force, show, warnings.append)
+    for warning in warnings:
+        print(escape_controls(f"warning: {warning}"), file=sys.stderr)
+    for team, height in heights.items():
+        print(escape_controls(f"the ledger of {name_team(team)} has the height {height:,}"))
 
 
 def sweep(

@@ -55,8 +55,17 @@ COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
 #: The help texts of the gauges for each ledger, by their keys in the status.
 LEDGER_GAUGES = {
     "height": "Backed blocks of a team's ledger",
+    "lag": "Slots that the node knows of, and has yet to apply",
     "queue": "Transfers that wait at this node for a block",
     "halted": "1 if the node has stopped a ledger, else 0",
+}
+
+#: The help texts of the gauges for all ledgers together.
+WALLET_GAUGES = {
+    "is_rebuilding": "1 while the node migrates or rebuilds its ledger's file, else 0",
+    "file_bytes": "Size of the ledger's file with its write-ahead log",
+    "oldest_wait_seconds": "Time for which the oldest payment of this node has waited",
+    "has_judge": "1 if the node has a judge, else 0",
 }
 
 #: The help texts of the counters for each member of a ledger.
@@ -99,6 +108,10 @@ def _collect_ledger(ledger: dict[str, Any]) -> Iterator[Metric]:
     for verdict, count in ledger["verdicts"].items():
         verdicts.add_metric([verdict], count)
     yield verdicts
+    for key, meaning in WALLET_GAUGES.items():
+        yield GaugeMetricFamily(f"tmesh_ledger_{key}", meaning, ledger[key])
+    failures = "Beliefs that the judge has failed to give in time"
+    yield CounterMetricFamily("tmesh_ledger_judge_failures", failures, ledger["judge_failures"])
     yield GaugeMetricFamily("tmesh_ledger_forked", "Teams with a fork", len(ledger["forked"]))
 
 

@@ -59,6 +59,7 @@ from tmesh.node.number_search import NumberSearch
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.participation import Participation
 from tmesh.node.storage.archive import Archive
+from tmesh.node.storage.ledger_records import is_of_agent
 from tmesh.node.streams.host import StreamHost
 from tmesh.node.warm_up import LazyKernels
 from tmesh.support.errors import InvalidInput
@@ -318,11 +319,14 @@ class SectionsHost(Host):
         if not kind:
             finals = _SlotView(self.archive, {})
             if self.ledger is not None:
-                self._release(self.ledger.list_applied(self._records))
                 finals = _SlotView(self.archive, self.ledger.keeper.recent)
-            stores: dict[str, Any] = {"records": self._records, "archive": finals}
             return SectionAgent(
-                genesis, signer, **stores, mandate=self._membership, frame_bytes=size
+                genesis,
+                signer,
+                records=filter(is_of_agent, self._records),
+                archive=finals,
+                mandate=self._membership,
+                frame_bytes=size,
             )
         return build_sections_adversary(kind, genesis, signer, size)
 

@@ -5,6 +5,7 @@ stored item again as if a neighbour had sent it. The logs then fetch the damaged
 """
 
 import contextlib
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 
 from tmesh.consensus.finality.slot import Slot
@@ -15,7 +16,7 @@ from tmesh.payments.logs import LogSync
 from tmesh.payments.notices import Notice, Rebuilding, ReceiptArrived, SlotApplied, TeamCaptured
 from tmesh.payments.receipts import Receipt, is_receipt
 from tmesh.payments.replica import Replica
-from tmesh.payments.roster import SwarmRoster, find_team
+from tmesh.payments.roster import SwarmRoster, find_team, name_slot
 from tmesh.payments.state import TeamState, read_block
 from tmesh.payments.store import DamagedState, LedgerStore, LogId, SlotCounts
 from tmesh.payments.transfers import Transfer, name_outputs
@@ -63,15 +64,18 @@ class LedgerCopies:
         self._notices: list[SectionEffect | Notice] = []
         #: The slots whose blocks have seemed to break a rule, and have started a rebuild.
         self._doubted = set[Slot]()
-        #: The last spare of the running pass, or None between passes.
-        self._last_spare: int | None = None
-        #: The teams whose spare certificates wait for a missing one.
-        self._gaps = set[str]()
+        self._is_taking_spares = False
+        self._last_spare = 0
+        #: The numbers of the spares that wait for a missing certificate, and of those that did.
+        self._early_spares = defaultdict[Slot, list[int]](list)
+        self._due_spares: list[int] = []
+        #: The number of spares that have proved false.
+        self.false_spares = 0
         try:
             self._open_replicas()
         except DamagedState as damage:
             self.start_rebuild(str(damage))
-        if store.find_spare(0) is not None:
+        if store.has_spares():
             self._start_pass()
 
     def adopt(self, team: str) -> None:
@@ -101,14 +105,26 @@ class LedgerCopies:
         return True
 
     def lacks_blocks(self, team: str) -> bool:
-        """Tell whether the member has yet to apply a block that it had, or holds a receipt of."""
-        counts = self.store.counts.get(team, SlotCounts())
-        return self.replicas[team].state.slot.number < max(counts.reached, counts.wanted)
+        """Tell whether the member has yet to apply a block that it knows to exist."""
+        return self.replicas[team].state.slot.number < self.count_known(team)
+
+    def count_known(self, team: str) -> int:
+        """Count the slots that the member knows to exist, from its own files alone."""
+        return max(self.replicas[team].committed, *self.store.counts.get(team, SlotCounts()))
+
+    def expect_slots(self, team: str, count: int) -> None:
+        """Finish so many slots, since the member has voted to commit the last before its start.
+
+        A caller may have been told of that commit. The neighbours therefore hear of it at once.
+        """
+        self.replicas[team].committed = count
+        self.logs.promised[LogId(team, team)] = count
 
     def _open_replicas(self) -> None:
         adopted = self.store.counts.keys() & self.roster.teams.keys()
         for team in sorted({*self.joined_teams, *adopted}):
             self.replicas[team] = Replica(self.roster, team, self.store.open_team(team))
+            self.replicas[team].committed = self.logs.promised.get(LogId(team, team), 0)
 
     # Blocks
 
@@ -117,7 +133,7 @@ class LedgerCopies:
         team, number = find_team(certificate.slot), certificate.slot.number
         assert team is not None
         log = LogId(team, team)
-        key = number.to_bytes(4) + certificate.verdict.digest
+        key = _make_key(certificate)
         certified = self.store.open_team(team).count_certified()
         if number > certified or (number < certified and self.store.has_item(log, key)):
             return False
@@ -128,7 +144,8 @@ class LedgerCopies:
         self.logs.append(log, key, certificate.encoded)
         if team not in self.replicas and self._lists_own_coin(certificate, team):
             self.adopt(team)
-        if team in self._gaps and self._last_spare is None:
+        if self._early_spares and (due := self._early_spares.pop(name_slot(team, number + 1), [])):
+            self._due_spares += due
             self._start_pass()
         return True
 
@@ -158,7 +175,7 @@ class LedgerCopies:
             self._doubt_block(slot, team, replica.halted)
             return
         # A rebuild would not repeat these results, so they go first.
-        self._notices.append(SlotApplied(slot, results if is_new else []))
+        self._notices.append(SlotApplied(slot, results if is_new else [], certificate))
         self.recent[slot.id] = certificate
         if len(self.recent) > _RECENT_SLOTS * len(self.replicas):
             del self.recent[next(iter(self.recent))]
@@ -170,8 +187,11 @@ class LedgerCopies:
                     self._notices.append(ReceiptArrived(receipt))
 
     def _doubt_block(self, slot: Slot, team: str, offence: str) -> None:
-        """Blame the team for a broken block only if a rebuild has found the same."""
-        if slot in self._doubted:
+        """Blame the member's own team for a broken block only if a rebuild has found the same.
+
+        Another team starts no rebuild, or each captured one could stall the member at each start.
+        """
+        if slot in self._doubted or team not in self.joined_teams:
             self._notices.append(TeamCaptured(team, offence))
         else:
             self._doubted.add(slot)
@@ -192,6 +212,10 @@ class LedgerCopies:
                     signed.append((valid.transfer.nonce, valid.id))
         self.store.add_history(rows)
         self.store.add_signed(signed)
+        self._note_signed(signed)
+
+    def _note_signed(self, commits: Sequence[tuple[int, bytes]]) -> None:
+        """Take note of the nonces and ids of new commits that needed the member's signature."""
 
     # Receipts
 
@@ -265,67 +289,73 @@ class LedgerCopies:
     @property
     def is_rebuilding(self) -> bool:
         """Whether a rebuild has work left that needs no neighbour."""
-        return self._last_spare is not None or bool(self._list_replaying())
+        return self._is_taking_spares or bool(self._list_replaying())
 
     def start_rebuild(self, reason: str) -> None:
         """Delete the state and the coins, so that `advance` derives them again."""
-        self.store.set_items_aside()
+        self.store.set_items_aside(reason)
         self.logs.forget_cursors()
         self._open_replicas()
-        self._start_pass()
+        self.take_new_spares()
         self._notices.append(Rebuilding(reason))
 
-    def finish_rebuild(self) -> None:
-        """Do all work of a rebuild that needs no neighbour, in one transaction."""
-        while self.is_rebuilding:
-            self._take_spares()
-            if replaying := self._list_replaying():
-                state = replaying[0].state
-                self._apply(replaying[0], state.load_certificate(state.slot.number))
-            self._notices = [each for each in self._notices if not isinstance(each, SlotApplied)]
-        self.store.commit()
+    def take_new_spares(self) -> None:
+        """Have `advance` go through all spares, since the store has further ones."""
+        self._last_spare = 0
+        self._early_spares.clear()
+        self._due_spares.clear()
+        self._start_pass()
 
     def _list_replaying(self) -> Sequence[Replica]:
         return [each for each in self.replicas.values() if each.is_replaying and each.has_next_slot]
 
     def _start_pass(self) -> None:
-        self._last_spare = 0
-        self._gaps.clear()
+        self._is_taking_spares = True
         self.logs.is_paused = True  # the neighbours would send all that the spares hold
 
     def _take_spares(self) -> None:
         """Verify and log some spares, in their old order. A block is applied before the next."""
         for _ in range(_SPARES_AT_ONCE):
-            if self._last_spare is None or self._list_replaying():
+            if not self._is_taking_spares or self._list_replaying():
                 return
-            if (spare := self.store.find_spare(self._last_spare)) is None:
-                self._last_spare = None
-                self.logs.is_paused = False
+            after = self._due_spares.pop() - 1 if self._due_spares else self._last_spare
+            if (spare := self.store.find_spare(after)) is None:
+                self._is_taking_spares = self.logs.is_paused = False
                 return
-            self._last_spare, item = spare
-            with contextlib.suppress(InvalidInput):  # a damaged item is lost
-                if not self._take_spare(item):
-                    continue
-            self.store.drop_spare(self._last_spare)
+            number, item = spare
+            self._last_spare = max(self._last_spare, number)
+            try:
+                awaited = self._take_spare(item)
+            except InvalidInput:  # a damaged item is lost
+                self.false_spares += 1
+                awaited = None
+            if awaited is None:
+                self.store.drop_spare(number)
+            else:
+                self._early_spares[awaited].append(number)
 
-    def _take_spare(self, item: bytes) -> bool:
-        """Log an item again. Return False if it must wait for a missing certificate."""
+    def _take_spare(self, item: bytes) -> Slot | None:
+        """Log an item again. Return its slot if it must wait for a missing certificate."""
         if is_receipt(item):
             receipt = Receipt.decode(item)
             if not all(self.store.has_item(log, receipt.id) for log in _list_logs(receipt)):
                 receipt.verify(self.roster)
                 self._log_receipt(receipt)
                 self._book_receipt(receipt)
-            return True
+            return None
         certificate = SlotCertificate.decode(item)
+        team = find_team(certificate.slot) or ""
+        if self.store.has_item(LogId(team, team), _make_key(certificate)):
+            return None
         self.roster.find_generation(certificate)
-        team = find_team(certificate.slot)
-        assert team is not None, "the roster has verified the certificate"
         if certificate.slot.number > self.store.open_team(team).count_certified():
-            self._gaps.add(team)
-            return False
+            return certificate.slot
         self.add_certificate(certificate)
-        return True
+        return None
+
+
+def _make_key(certificate: SlotCertificate) -> bytes:
+    return certificate.slot.number.to_bytes(4) + certificate.verdict.digest
 
 
 def _list_logs(receipt: Receipt) -> list[LogId]:

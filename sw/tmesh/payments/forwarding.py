@@ -5,6 +5,9 @@ from one team of its sender. The sender repeats it in each period, so no relay s
 
 A relay charges a signed message to its signer. So a liar uses up only its own share, even where an
 honest neighbour passes its junk on. Version 1 sends entries unsigned, and charges the neighbour.
+
+A relay drops messages of earlier periods, whose numbers begin with the sender's count of starts. A
+restored member has too low a count. It learns the true one from its own signature, with no clock.
 """
 
 import dataclasses
@@ -12,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from tmesh.consensus.seam import Broadcast
+from tmesh.consensus.seam import Broadcast, Send
 from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.encoding import array, number, octets
@@ -65,6 +68,9 @@ class _Sender:
 
     #: The highest number of a period that it has signed.
     period: int = 0
+    #: A message with that number, and the relay's period in which it has last sent that back.
+    newest: bytes = b""
+    echoed: int = -1
     #: The subjects of its messages in that period: entries, and the prefixes of teams.
     subjects: set[SignedTransfer | str] = dataclasses.field(default_factory=set)
     #: By team: the relay's period in which the subscription ends. The newest comes last.
@@ -146,11 +152,18 @@ class Forwarder:
     def _sign(self, kind: LedgerMessage, *payload: object) -> Broadcast:
         assert self._signer is not None
         if self._starts is None:
-            self._starts = self._store.count_start()
-            self._store.commit()
-        fields = self._signer.author, self._starts << _PERIOD_BITS | self._period, *payload
+            self._count_start()
+        fields = self._signer.author, self._number_period(), *payload
         signature = self._signer.sign(_DOMAIN + encode_message(kind, *fields))
         return Broadcast(encode_message(kind, *fields, signature))
+
+    def _count_start(self, after: int = 0) -> None:
+        self._starts = self._store.count_start(after)
+        self._store.commit()
+
+    def _number_period(self) -> int:
+        assert self._starts is not None
+        return self._starts << _PERIOD_BITS | self._period
 
     # The messages of others
 
@@ -166,6 +179,26 @@ class Forwarder:
         if self._signs_entries:
             return self._hear_signed_entry(array("entry", fields, 5))
         return self._hear_unsigned_entry(source, array("entry", fields, 3))
+
+    def correct_starts(self, source: int, kind: LedgerMessage, fields: list[Any]) -> list[Send]:
+        """Answer a message with a far outdated number by its signer's newest, once a period.
+
+        If this member is the signer of a number beyond its own, it counts on from there.
+        """
+        if kind == LedgerMessage.ENTRY or len(fields) < 3:
+            return []
+        author = number("author", fields[0], below=len(self._roster.genesis.keys))
+        period = number("period", fields[1], below=_PERIOD_NUMBERS)
+        if author == self._agent:
+            if self._starts is not None and period > self._number_period():
+                self._check_signature(author, kind, fields)
+                self._count_start(period >> _PERIOD_BITS)
+            return []
+        sender = self._senders[author]
+        if period + SUBSCRIPTION_PERIODS >= sender.period or sender.echoed == self._period:
+            return []
+        sender.echoed = self._period
+        return [Send(source, sender.newest)]
 
     def is_carrier(self, source: str, target: str) -> bool:
         """Tell whether the member lies on a route between two teams, or did in a former team."""
@@ -213,7 +246,7 @@ class Forwarder:
         keys = self._roster.genesis.keys
         author = number("author", fields[0], below=len(keys))
         period = number("period", fields[1], below=_PERIOD_NUMBERS)
-        signature = octets("signature", fields[-1], SIGNATURE_BYTES)
+        octets("signature", fields[-1], SIGNATURE_BYTES)
         sender = self._senders[author]
         is_repeat = period == sender.period and subject in sender.subjects
         if author == self._agent or period < sender.period or is_repeat:
@@ -223,18 +256,23 @@ class Forwarder:
             return False
         if not self._is_relay(self._find_origin(own_teams, team), team):
             return False
-        signed = _DOMAIN + encode_message(kind, *fields[:-1])
-        if not keys.verify_uncached(author, signed, signature):
-            raise InvalidInput(f"message: agent {author} has not signed it")
+        self._check_signature(author, kind, fields)
         # Even a spent share learns the number, so that replays of old messages become free.
         if period > sender.period:
             sender.period = period
+            sender.newest = encode_message(kind, *fields)
             sender.subjects = set()
         has_room = len(sender.subjects) < _SIGNED_IN_PERIOD
         if not (has_room and self._signer_shares.take(author, 1, self._period)):
             return False
         sender.subjects.add(subject)
         return True
+
+    def _check_signature(self, author: int, kind: LedgerMessage, fields: list[Any]) -> None:
+        signed = _DOMAIN + encode_message(kind, *fields[:-1])
+        signature = octets("signature", fields[-1], SIGNATURE_BYTES)
+        if not self._roster.genesis.keys.verify_uncached(author, signed, signature):
+            raise InvalidInput(f"message: agent {author} has not signed it")
 
     def _hear_unsigned_entry(self, source: int, fields: list[Any]) -> _Arrival:
         origin, entry = self._read_team(fields[0]), _read_entry(*fields[1:])

@@ -1,6 +1,6 @@
 """One member's part in all ledgers of its swarm, as a state machine beside its `SectionAgent`."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Broadcast, Send
@@ -15,7 +15,7 @@ from tmesh.payments.copies import LedgerCopies
 from tmesh.payments.forwarding import FORWARDED, SUBSCRIPTION_PERIODS, Forwarder
 from tmesh.payments.logs import decode_message
 from tmesh.payments.notices import BeliefsWanted as BeliefsWanted
-from tmesh.payments.notices import Notice, Rebuilding
+from tmesh.payments.notices import Notice, Rebuilding, TransferRepeated
 from tmesh.payments.notices import ReceiptArrived as ReceiptArrived
 from tmesh.payments.notices import SlotApplied as SlotApplied
 from tmesh.payments.notices import TeamCaptured as TeamCaptured
@@ -63,6 +63,10 @@ class Keeper(LedgerCopies, Mandate):
         self._periods = 0
         #: The member catches up once with these teams, even if it knows of no coin in them.
         self.unchecked_teams = set[str]()
+        #: The wallet's transfers that wait for a verdict, with their teams, by nonce.
+        self.awaited: dict[int, tuple[SignedTransfer, str]] = {}
+        #: The host may replace this callback, which returns the bitmask of the agents out of reach.
+        self.list_unreachable: Callable[[], int] = lambda: 0
 
     # The agent's mandate
 
@@ -71,7 +75,7 @@ class Keeper(LedgerCopies, Mandate):
         if team is None:
             return True
         # During a pass, the slot's certificate may be among the spares.
-        is_open = team in self.teams and self._last_spare is None
+        is_open = team in self.teams and not self._is_taking_spares
         return is_open and self.replicas[team].admits_slot(slot)
 
     def admits_report(self, slot: Slot, report: bytes) -> bool:
@@ -86,6 +90,9 @@ class Keeper(LedgerCopies, Mandate):
 
     def awaits_all(self, slot: Slot) -> bool:
         return self.skips_silent(slot) and slot.number % ROLL_CALL_SLOTS == 0
+
+    def find_unreachable(self, slot: Slot) -> int:
+        return self.list_unreachable() if slot.is_of_ledger else 0
 
     def is_incomplete(self, slot: Slot, reports: Mapping[int, bytes]) -> bool:
         """Tell whether all `reports` only vouch, so that their entry should be on its way."""
@@ -121,7 +128,7 @@ class Keeper(LedgerCopies, Mandate):
                 if self.vouches:
                     replica.choose_candidates(self._list_heard(agent, slot))
                 self._notices.append(BeliefsWanted(slot, replica.list_valid()))
-        self.store.commit()
+        self.store.end_step()
         notices, self._notices = self._notices, []
         return notices
 
@@ -134,7 +141,7 @@ class Keeper(LedgerCopies, Mandate):
         replica = self.replicas[team]
         if replica.state.slot != slot or not self.admits_slot(slot):  # the others were quicker
             return []
-        self.store.commit()  # a wallet's call must be on disk before its transfer is listed
+        self.store.end_step()  # a wallet's call must be on disk before its transfer is listed
         return agent.open(slot, replica.build_evidence(beliefs))
 
     def read_reports(self, reports: Mapping[int, bytes]) -> Iterator[BlockEvidence]:
@@ -166,6 +173,13 @@ class Keeper(LedgerCopies, Mandate):
         else:
             self.forwarder.discard(entry)
 
+    def _note_signed(self, commits: Sequence[tuple[int, bytes]]) -> None:
+        """Withdraw each awaited transfer whose call was paid before the member was restored."""
+        for nonce, transfer_id in commits:
+            if nonce in self.awaited and (awaited := self.awaited[nonce])[0].id != transfer_id:
+                self.withdraw(*awaited)
+                self._notices.append(TransferRepeated(awaited[0]))
+
     # Neighbours
 
     def start_period(self) -> list[Send | Broadcast]:
@@ -193,6 +207,7 @@ class Keeper(LedgerCopies, Mandate):
         if kind not in FORWARDED:
             yield from self.logs.receive(source, kind, fields)
             return
+        yield from self.forwarder.correct_starts(source, kind, fields)
         guest, relayed = self.forwarder.receive(source, kind, fields)
         yield from relayed
         if guest is not None and guest.team in self.teams:
@@ -202,7 +217,9 @@ class Keeper(LedgerCopies, Mandate):
         self, replica: Replica, agent: SectionAgent | None
     ) -> SlotCertificate | None:
         state = replica.state
-        own = None if agent is None else agent.certificates.get(state.slot.id)
+        # The spares go first, since their order is that of the history.
+        finals = {} if agent is None or self._is_taking_spares else agent.certificates
+        own = finals.get(state.slot.id)
         is_logged = replica.has_next_slot
         if own is not None:
             self.add_certificate(own)

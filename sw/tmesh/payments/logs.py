@@ -101,6 +101,8 @@ class LogSync:
         self._grown: dict[LogId, None] = {}
         #: The logs that grow by the member's own votes. It need not fetch their newest item.
         self.voted = set[LogId]()
+        #: The least length that the member claims for a log, since it is about to get there.
+        self.promised: dict[LogId, int] = {}
         #: While this is true, the member asks for no items.
         self.is_paused = False
 
@@ -190,7 +192,7 @@ class LogSync:
         ]
 
     def _encode_heads(self, logs: Sequence[LogId]) -> bytes:
-        heads = [[*self._number_log(log), *self._describe(log)] for log in logs]
+        heads = [[*self._number_log(log), *self._claim(log)] for log in logs]
         return encode_message(LedgerMessage.HEADS, *heads)
 
     def _hear_head(self, source: int, head: list[Any]) -> list[Send]:
@@ -267,11 +269,16 @@ class LogSync:
             size += len(items[-1])
             if size >= BATCH_BYTES:
                 break
-        head = *self._number_log(log), *self._describe(log)
+        head = *self._number_log(log), *self._claim(log)
         return encode_message(LedgerMessage.ITEMS, *head, first, items)
 
     def _measure(self, log: LogId) -> int:
         return self._store.lengths.get(log, 0)
+
+    def _claim(self, log: LogId) -> tuple[int, bytes]:
+        if self.promised.get(log, 0) > self._measure(log):
+            return self.promised[log], bytes(_FINGERPRINT_BYTES)
+        return self._describe(log)
 
     def _describe(self, log: LogId) -> tuple[int, bytes]:
         length = self._measure(log)

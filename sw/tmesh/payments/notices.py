@@ -4,6 +4,8 @@ import dataclasses
 from collections.abc import Sequence
 
 from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.state import TransferResult
 from tmesh.payments.validity import ValidTransfer
@@ -19,13 +21,14 @@ class BeliefsWanted:
 
 @dataclasses.dataclass(frozen=True)
 class SlotApplied:
-    """Notice that a slot is on disk. The host may drop its journal records.
+    """Notice that a slot is in the store. The host may drop its journal records after the commit.
 
     A rebuild applies the old slots again, and then gives no `results`.
     """
 
     slot: Slot
     results: Sequence[TransferResult]
+    certificate: SlotCertificate
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,6 +36,13 @@ class ReceiptArrived:
     """Notice that a receipt from another team is on disk."""
 
     receipt: Receipt
+
+
+@dataclasses.dataclass(frozen=True)
+class TransferRepeated:
+    """Notice that an awaited `entry` was withdrawn, since another with its nonce has committed."""
+
+    entry: SignedTransfer
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,4 +63,4 @@ class Rebuilding:
     reason: str = ""
 
 
-Notice = BeliefsWanted | SlotApplied | ReceiptArrived | TeamCaptured | Rebuilding
+Notice = BeliefsWanted | SlotApplied | ReceiptArrived | TransferRepeated | TeamCaptured | Rebuilding

@@ -32,6 +32,8 @@ class Replica:
         self.halted: str | None = None
         #: The last slot for which the host was asked for beliefs.
         self.reported_slot: Slot | None = None
+        #: The member has voted to commit the last of so many slots, before its start.
+        self.committed = 0
         self._delta = roster.genesis.sections.delta
         self._version = roster.version
         self._wanted_height = 0
@@ -80,6 +82,8 @@ class Replica:
         """
         state = self.state
         if self.queue or state.waiting or state.tip.height < self._wanted_height:
+            return True
+        if state.slot.number < self.committed:
             return True
         following = name_slot(state.team, state.slot.number + 1)
         return state.slot.id in asked_slots or following.id in asked_slots

@@ -153,8 +153,14 @@ class LedgerStore(LogStore, Protocol):
     def describe_conflict(self) -> DamagedState:
         """Return the error for intact rows that contradict each other, as if one has gone."""
 
-    def set_items_aside(self) -> None:
-        """Turn all items of the logs into *spares*, and delete the state and the coins."""
+    def set_items_aside(self, reason: str) -> None:
+        """Turn all items of the logs into *spares*, and delete the state and the coins.
+
+        A store may take its time. Reads and writes raise `DamagedState` meanwhile, with `reason`.
+        """
+
+    def has_spares(self) -> bool:
+        """Tell whether a rebuild has begun, and has items left to verify."""
 
     def find_spare(self, after: int) -> tuple[int, bytes] | None:
         """Return the first spare whose number exceeds `after`, with that number."""
@@ -162,8 +168,11 @@ class LedgerStore(LogStore, Protocol):
     def drop_spare(self, number: int) -> None:
         """Delete a spare."""
 
-    def count_start(self) -> int:
-        """Return a number that exceeds all earlier results, once it is committed."""
+    def count_start(self, after: int = 0) -> int:
+        """Return a number that exceeds `after` and all earlier results, once it is committed."""
+
+    def end_step(self) -> None:
+        """Commit, unless the host keeps the writes since the last commit safe by itself."""
 
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""

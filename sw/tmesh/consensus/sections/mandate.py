@@ -42,6 +42,13 @@ class Mandate:
         """Return whether a slot awaits the absent and the silent members, whatever its window."""
         return False
 
+    def find_unreachable(self, slot: Slot) -> int:
+        """Return the bitmask of the members that no link or relay reaches.
+
+        A slot does not await them, unless its window exceeds Δ.
+        """
+        return 0
+
     def is_incomplete(self, slot: Slot, reports: Mapping[int, bytes]) -> bool:
         """Return whether `reports` refer to a missing report, which the host should see first.
 

@@ -213,6 +213,8 @@ class Section:
             self._skipped = scope.agent.absent
             if mandate.skips_silent(scope.slot):
                 self._silent = scope.agent.silent.get(scope.slot.resource, 0)
+        if not is_lengthened:
+            self._expected &= ~mandate.find_unreachable(scope.slot)
         if self._skipped & ~self._silent:
             scope.call_later(rules.beat, self._end_first_beat)
         scope.call_later(window, self._end_window)

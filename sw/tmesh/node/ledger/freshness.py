@@ -65,6 +65,20 @@ class Freshness:
         )
         return {log: self._find_target(log) or 0 for log in logs}
 
+    def select_paying(self, targets: Mapping[LogId, int]) -> dict[LogId, int]:
+        """Select the logs of blocks in which a payment of the node may have committed."""
+        keeper = self._keeper
+        halted = {team for team, replica in keeper.replicas.items() if replica.halted}
+        teams = {*self._list_paying()} - halted | {*keeper.joined_teams}
+        return {log: targets[log] for log in targets if log.has_blocks and log.target in teams}
+
+    def count_lag(self, team: str) -> int:
+        """Count the slots of a ledger that the node knows of, and has yet to apply."""
+        keeper = self._keeper
+        target = (self._find_target(LogId(team, team)) or 0) - keeper.count_forks(team)
+        applied = keeper.replicas[team].state.slot.number
+        return max(target, keeper.count_known(team), applied) - applied
+
     def has_reached(self, targets: Mapping[LogId, int]) -> bool:
         """Tell whether the node has applied all that it holds, up to earlier `targets`."""
         return all(self._has_reached(log, target) for log, target in targets.items())
@@ -82,6 +96,8 @@ class Freshness:
 
     def _find_doubt(self, log: LogId, target: int) -> str | None:
         keeper, team = self._keeper, log.target
+        if log.has_blocks and team in keeper.replicas and keeper.replicas[team].is_replaying:
+            return "the node has lost blocks that it had applied, and waits for them"
         if not self._has_reached(log, target):
             return f"the node is still fetching its {'blocks' if log.has_blocks else 'receipts'}"
         if not log.has_blocks:

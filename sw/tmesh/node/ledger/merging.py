@@ -8,6 +8,7 @@ from pathlib import Path
 
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.node.home import SWARM, Home
+from tmesh.node.ledger.batches import read_journals
 from tmesh.node.members import Swarm
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.history import MergedHistory, Progress, merge_certificates
@@ -81,7 +82,9 @@ def _read_source(source: HistorySource, roster: SwarmRoster) -> Iterator[bytes]:
     elif isinstance(source, bytes):
         yield source
     elif isinstance(source, str | os.PathLike):
-        certificates = _read_file(_find_file(Path(source), roster))
+        # The journal goes first, since it drops only what the file has.
+        batch = _read_batch(Path(source), roster)
+        certificates = _read_file(_find_file(Path(source), roster)) + batch
         if certificates and not any(_is_certified(encoded, roster) for encoded in certificates):
             raise InvalidInput(
                 f"{source}: its blocks are of another swarm, or of a later generation"
@@ -115,6 +118,14 @@ def _find_file(path: Path, roster: SwarmRoster) -> Path:
     if not file.exists():
         raise InvalidInput(f"{path}: no node has kept this swarm's ledger in this folder")
     return file
+
+
+def _read_batch(path: Path, roster: SwarmRoster) -> list[bytes]:
+    """Return the blocks in the journal of a node's folder, or of the one in which a file lies."""
+    home = Home(path if _is_folder(path) else path.parent)
+    if path not in (home.folder, home.find_ledger(roster.geneses[0])):
+        return []
+    return list(read_journals(home, roster.geneses).certificates.values())
 
 
 def _read_file(path: Path) -> list[bytes]:

@@ -85,6 +85,7 @@ class LedgerReader:
             ).result()
         with self._service.guard_file():
             if (receipt := query()) or not self._keeper.is_rebuilding:
+                self._service.save_answer()
                 return receipt
         raise FileError("the node is rebuilding its ledger's file; ask again later")
 
@@ -106,7 +107,7 @@ class LedgerReader:
         return owner == self._keeper.key or team in self._keeper.teams
 
     async def _list_freshly[Row](self, query: Callable[[], Iterable[Row]]) -> LedgerRows[Row]:
-        warnings = await catch_up(self._service, spares_judge=True)
+        warnings = await catch_up(self._service, spares_judge=True, lists_income=True)
         rows = await run_query(self._service, query)
         for warning in warnings:
             log.warning("%s", warning)

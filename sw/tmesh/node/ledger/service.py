@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -12,18 +13,21 @@ from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Broadcast, Send
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.sections.mandate import Mandate
-from tmesh.consensus.sections.records import JournalEntry
 from tmesh.consensus.teams.rounds import name_team
 from tmesh.consensus.wire import Signer
-from tmesh.consensus.wire.bitmasks import bits
+from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.transactions.stages import VERDICTS
 from tmesh.node.home import Home
+from tmesh.node.ledger.batches import Batches
 from tmesh.node.ledger.events import LedgerEvents
 from tmesh.node.ledger.freshness import Freshness, Surroundings
 from tmesh.node.ledger.judge import JudgeCallback, JudgeRunner
+from tmesh.node.ledger.progress import ProgressLog
+from tmesh.node.ledger.repairs import Repairs
 from tmesh.node.ledger.tally import MemberTally
-from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile
+from tmesh.node.storage.records import Records
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.notices import (
     BeliefsWanted,
@@ -31,12 +35,12 @@ from tmesh.payments.notices import (
     ReceiptArrived,
     SlotApplied,
     TeamCaptured,
+    TransferRepeated,
 )
 from tmesh.payments.replica import believe_by_default
 from tmesh.payments.roster import SwarmRoster, find_team
 from tmesh.payments.state import TransferResult
-from tmesh.payments.store import DamagedState
-from tmesh.support.errors import FileError, LinkError
+from tmesh.support.errors import LinkError
 
 log = logging.getLogger("tmesh.node")
 
@@ -46,6 +50,12 @@ _YIELDED_TURNS = 4
 
 #: A call waits this many Δ at most for blocks that should be on their way.
 _PATIENCE_DELTAS = 4
+
+#: A batch ends after this many periods at the latest, which bounds the work of the next start.
+_BATCH_PERIODS = 60
+
+#: The processor seconds for which a node works off its journal, or a rebuild, before it starts.
+_STARTING_SECONDS = 0.5
 
 
 class LedgerPorts(NamedTuple):
@@ -57,8 +67,7 @@ class LedgerPorts(NamedTuple):
     act: Callable[[Iterable[object]], None]
     #: Sends a message to one station, or to all neighbours for None.
     send: Callable[[int | None, bytes], None]
-    #: Drops the journal records of the slots with these ids.
-    release: Callable[[list[bytes]], None]
+    journal: Records
     stopped: asyncio.Future[None]
 
 
@@ -87,7 +96,8 @@ class LedgerService:
         self._ports = ports
         self._loop = asyncio.get_running_loop()
         key = Signer(0, home.secret).public
-        self.file = stack.enter_context(contextlib.closing(LedgerFile(home.ledger, key)))
+        self.file = LedgerFile(home.ledger, key, batch_rows=BATCH_ROWS, renews_later=True)
+        stack.callback(self.file.close)
         follow = home.settings.follow
         self.keeper = Keeper(
             SwarmRoster(home.swarm.geneses),
@@ -97,9 +107,18 @@ class LedgerService:
             signer=home.swarm.genesis.find_signer(home.secret),
         )
         self.keeper.unchecked_teams.update(self.keeper.replicas)  # its file may have been restored
+        self.keeper.list_unreachable = lambda: ~bitmap(surroundings.list_reachable())
+        self.batches = Batches(home, self.keeper, self.file, ports.journal)
+        self._repairs = Repairs(self.keeper, self.file, home.ledger, ports.run, self.plan_step)
+        stack.callback(self._repairs.close)
+        #: Ends a `with` block at damaged state, and starts a rebuild.
+        self.guard_file = self._repairs.guard
         self.events = LedgerEvents(self.keeper, ports.stopped)
         self.freshness = Freshness(self.keeper, surroundings)
-        self._has_started = False
+        self._progress = ProgressLog(self.keeper, self.freshness, home.ledger)
+        #: The time at which each waiting payment has begun, the oldest first.
+        self.waiting_since: dict[object, float] = {}
+        self._periods = 0
         self._agent: SectionAgent | None = None
         self._mandate: Mandate | None = None
         self._judge: JudgeRunner | None = None
@@ -111,17 +130,19 @@ class LedgerService:
         #: The reports that the agent held in each final slot, until that is applied.
         self._reports: dict[Slot, Mapping[int, bytes]] = {}
         ports.stopped.add_done_callback(lambda _: self._cancel_judging())
-        self._path = home.ledger
-        #: The slots whose loss the log has told.
-        self._lost_slots = set[Slot]()
-        self._scrub = self.file.scrub()
-        self._check_file()
+        self.batches.raise_counts()
+        self._work_ahead()
 
     def check_running(self) -> None:
         """Raise `LinkError` if the node has stopped, so that its file may be closed."""
         if self._ports.stopped.done():
             cause = self._ports.stopped.exception()
             raise LinkError("the node is not running" + ("" if cause is None else f": {cause}"))
+
+    def check_healthy(self) -> None:
+        """Raise `LinkError` if a failure has stopped the node."""
+        if self._ports.stopped.done() and self._ports.stopped.exception():
+            self.check_running()
 
     def attach(self, agent: SectionAgent, mandate: Mandate) -> None:
         """Vote through `agent`. A node that has left its swarm has none, and only serves blocks."""
@@ -139,16 +160,6 @@ class LedgerService:
 
     # The host's calls
 
-    def list_applied(self, records: Iterable[bytes]) -> list[bytes]:
-        """Return the ids of the applied slots that journal `records` still tell of."""
-        slots = {JournalEntry.decode(record).slot for record in records}
-        return [
-            slot.id
-            for slot in slots
-            if (team := find_team(slot)) is not None
-            and slot.number < self.file.open_team(team).count_reached()
-        ]
-
     def plan_step(self) -> None:
         """Apply new certificates soon, and report if that is due."""
         if not self._is_step_planned:
@@ -162,13 +173,15 @@ class LedgerService:
 
     def start_period(self) -> None:
         """Send the heartbeat, and repeat all requests that may have been lost."""
-        if not self._has_started:
-            self._has_started = True
+        self._periods += 1
+        if self._periods == 1:
             self._loop.call_later(self.patience, self._end_start)
         with self.guard_file():
             self._send(self.keeper.start_period())
-            if not self.keeper.is_rebuilding:
-                next(self._scrub, None)
+            self._repairs.scrub()
+            if self._periods % _BATCH_PERIODS == 0:
+                self.batches.commit()
+        self._progress.note_period()
         self._send(self.freshness.build_probes())
         self.events.note_change()
         self.plan_step()
@@ -200,6 +213,7 @@ class LedgerService:
             team: {
                 "height": replica.state.tip.height,
                 "slots": replica.state.slot.number,
+                "lag": self.freshness.count_lag(team),
                 "queue": len(replica.queue),
                 "agenda": len(replica.state.waiting),
                 "halted": replica.halted,
@@ -209,6 +223,7 @@ class LedgerService:
         }
         followed = (team for team in keeper.roster.prefixes if team not in keeper.joined_teams)
         slots = {team: self.file.open_team(team).count_certified() for team in followed}
+        now = self._loop.time()
         return {
             "swarm": keeper.roster.swarm_id.hex(),
             "key": keeper.key.hex(),
@@ -217,56 +232,12 @@ class LedgerService:
             "followed": {team: count for team, count in slots.items() if count},
             "forked": [team for team in keeper.roster.prefixes if keeper.count_forks(team)],
             "verdicts": {verdict: self._verdicts[verdict] for verdict in VERDICTS},
+            "is_rebuilding": keeper.is_rebuilding,
+            "file_bytes": self.file.measure_bytes(),
+            "oldest_wait_seconds": round(now - next(iter(self.waiting_since.values()), now), 3),
+            "has_judge": self._judge is not None,
             "judge_failures": 0 if self._judge is None else self._judge.failures,
         }
-
-    # Repairs
-
-    @contextlib.contextmanager
-    def guard_file(self) -> Iterator[None]:
-        """End a `with` block at damaged state, and start a rebuild. Other damage stops the node."""
-        try:
-            try:
-                yield
-            except DamagedState as damage:
-                if self.keeper.is_rebuilding:  # the disk or the memory keeps failing
-                    raise
-                self.keeper.start_rebuild(str(damage))
-                self.plan_step()
-        except FileError as error:
-            self._ports.run(partial(_raise, error))
-            raise
-
-    def _check_file(self) -> None:
-        """Finish a migration or a rebuild before the first answer, and begin the scrub."""
-        if self.file.damage is not None:
-            _warn_of_rebuild(self.file.damage)
-        self.keeper.finish_rebuild()
-        try:
-            next(self._scrub, None)
-        except DamagedState as damage:
-            self.keeper.start_rebuild(str(damage))
-            self.keeper.finish_rebuild()
-        self._warn_of_gaps()
-
-    def _warn_of_gaps(self) -> None:
-        for team, replica in self.keeper.replicas.items():
-            if replica.is_replaying and (slot := replica.state.slot) not in self._lost_slots:
-                self._lost_slots.add(slot)
-                advice = "if no neighbour has it, restore a backup"
-                lost = self._path, slot.number, name_team(team), advice
-                log.warning("%s: it has lost slot %d of %s; %s", *lost)
-
-    def _note_rebuild(self, reason: str) -> None:
-        if reason:
-            _warn_of_rebuild(reason)
-            self._scrub = self.file.scrub()
-            self._cancel_judging()
-            self.events.recall_entries()
-        if not self.keeper.is_rebuilding:
-            self._warn_of_gaps()
-        self.events.note_change()
-        self.plan_step()
 
     # For the users' calls
 
@@ -278,9 +249,15 @@ class LedgerService:
     def submit(self, entry: SignedTransfer, team: str) -> None:
         """Have the ledger of `team` judge an entry. Raises `Refused` if the node cannot."""
         if forwarded := self.keeper.submit(entry, team):
-            self.file.commit()  # a wallet's call must be on disk before its transfer leaves
+            self.batches.add_calls()
+            self.batches.commit()  # a wallet's call must be on disk before its transfer leaves
             self._send(forwarded)
         self.plan_step()
+
+    def save_answer(self) -> None:
+        """Put all on disk that a caller is about to be told. A failure stops the node."""
+        self._run_guarded(self.batches.save_answer)
+        self.check_healthy()
 
     def count_running(self, team: str) -> int:
         """Count a ledger's slots, with those that are certified or that are being decided."""
@@ -301,16 +278,41 @@ class LedgerService:
     def _run_guarded(self, work: Callable[[], None]) -> None:
         self._ports.run(self.guard_file()(work))
 
+    def _work_ahead(self) -> None:
+        """Apply the journal's blocks, or finish a short rebuild, before the first answer."""
+        deadline = time.thread_time() + _STARTING_SECONDS
+        with self.guard_file():
+            self._repairs.scrub()
+        has_work = True
+        while has_work and time.thread_time() < deadline:
+            with self.guard_file():
+                has_work = self._advance()
+        self._progress.warn_of_gaps()
+
     def _step(self) -> None:
-        for effect in self.keeper.advance(self._agent, self._mandate):
+        self._advance()
+        self.events.refuse_forwarded()
+        if self._periods and self.keeper.logs.has_news and len(self.keeper.roster.teams) > 1:
+            self._plan_announcement()
+
+    def _advance(self) -> bool:
+        """Carry out the keeper's next effects, and tell whether it had any."""
+        if not self._repairs.renew():
+            return False
+        self.batches.recover()
+        self._ports.journal.write()  # a certificate may hold a vote that is not on disk yet
+        effects = self.keeper.advance(self._agent if self._periods else None, self._mandate)
+        for effect in effects:
             match effect:
                 case BeliefsWanted():
                     self._collect_beliefs(effect)
-                case SlotApplied(slot, results):
-                    self._ports.release([slot.id])
+                case SlotApplied(slot, results, certificate):
+                    self.batches.note_block(certificate)
                     self._count_slot(slot, results)
                     self.events.publish_slot(slot, results)
                     self.plan_step()
+                case TransferRepeated(entry):
+                    self.events.outcomes.publish(None, entry.id)
                 case ReceiptArrived(receipt):
                     self.events.publish_receipt(receipt)
                 case Rebuilding(reason):
@@ -320,9 +322,15 @@ class LedgerService:
                     self.events.note_capture(team)
                 case _:
                     self._ports.act([effect])
-        self.events.refuse_forwarded()
-        if self.keeper.logs.has_news and len(self.keeper.roster.teams) > 1:
-            self._plan_announcement()
+        self.batches.release()
+        return bool(effects)
+
+    def _note_rebuild(self, reason: str) -> None:
+        if reason:
+            self._cancel_judging()
+            self.events.recall_entries()
+        self.events.note_change()
+        self.plan_step()
 
     def _count_slot(self, slot: Slot, results: Sequence[TransferResult]) -> None:
         keeper, team = self.keeper, find_team(slot)
@@ -352,6 +360,7 @@ class LedgerService:
 
     def _report(self, slot: Slot, beliefs: list[float]) -> None:
         assert self._agent is not None
+        self.batches.add_calls()
         self._ports.act(self.keeper.report(self._agent, slot, beliefs))
 
     def _end_start(self) -> None:
@@ -373,11 +382,3 @@ class LedgerService:
                 self._ports.send(message.to, message.message)
             else:
                 self._ports.send(None, message.frame)
-
-
-def _warn_of_rebuild(reason: str) -> None:
-    log.warning("%s; the node rebuilds its ledger's file from the blocks in it", reason)
-
-
-def _raise(error: Exception) -> None:
-    raise error

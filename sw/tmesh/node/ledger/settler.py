@@ -1,7 +1,7 @@
 """Sees one signed transfer of the node's wallet through: to its commit, or to its final failure."""
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.node.ledger.service import LedgerService
@@ -34,6 +34,7 @@ class Settler:
     async def settle(self, entry: SignedTransfer, *, was_listed: bool = False) -> Receipt | None:
         """List a transfer until it commits. Return None if a new one must take its place.
 
+        The receipt is that of another transfer, if one with the same nonce has committed first.
         Raises `Refused` once the transfer has failed for good, for a cause that would recur. Raises
         `NotListed` only if it was not listed before.
         """
@@ -41,10 +42,10 @@ class Settler:
         if was_listed and self._keeper.has_failed(transfer):
             return None
         undecided = 0
-        with self._reserve_inputs(transfer):
+        with self._reserve(entry, transfer):
             while True:
                 try:
-                    outcome = await await_verdict(self._service, entry, transfer.team, was_listed)
+                    outcome = await self._await_verdict(entry, transfer, was_listed)
                 except Refused as refusal:
                     raise NotListed(refusal) from None
                 was_listed = True
@@ -65,26 +66,35 @@ class Settler:
         keeper, team = self._keeper, transfer.team
         if transfer.expiry == NEVER:  # it only moves the node's own coins
             raise Refused(cause)
-        while not keeper.has_failed(transfer):
-            if receipt := keeper.find_receipt(transfer.id):
+        while True:
+            paid = keeper.store.find_signed(transfer.nonce) or transfer.id
+            if receipt := keeper.find_receipt(paid):
                 return receipt
+            if keeper.has_failed(transfer):
+                raise Refused(cause)
             if reason := keeper.replicas[team].halted:
                 raise Refused(Cause.HALTED, reason, may_commit=True)
             if team in keeper.teams:
                 keeper.replicas[team].demand_height(transfer.expiry)
                 self._service.plan_step()
             else:  # only an entry makes another team raise its height
-                outcome = await await_verdict(self._service, entry, team, was_listed=True)
+                outcome = await self._await_verdict(entry, transfer, was_listed=True)
                 if isinstance(outcome, Receipt) or outcome in (Cause.DISBELIEVED, Cause.UNDECIDED):
                     continue
             await self._service.events.await_change()
-        raise Refused(cause)
+
+    def _await_verdict(
+        self, entry: SignedTransfer, transfer: Transfer, was_listed: bool
+    ) -> Awaitable[Receipt | Cause]:
+        return await_verdict(self._service, entry, transfer.team, was_listed, transfer.nonce)
 
     @contextlib.contextmanager
-    def _reserve_inputs(self, transfer: Transfer) -> Iterator[None]:
+    def _reserve(self, entry: SignedTransfer, transfer: Transfer) -> Iterator[None]:
         self._reserved.update(transfer.inputs)
+        self._keeper.awaited[transfer.nonce] = entry, transfer.team
         try:
             yield
         finally:
+            self._keeper.awaited.pop(transfer.nonce, None)
             self._reserved.difference_update(transfer.inputs)
             self._service.events.note_change()

@@ -10,26 +10,51 @@ from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.state import TransferResult
 from tmesh.payments.store import LogId
+from tmesh.support.errors import LinkError
 
 
 async def run_call[Answer](service: LedgerService, call: Callable[[], Awaitable[Answer]]) -> Answer:
-    """Await a call once no rebuild runs. Repeat the call if it has met damaged state."""
-    while True:
-        while service.keeper.is_rebuilding:
-            await service.events.await_change()
-        with service.guard_file():
-            return await call()
+    """Await a call that moves coins. The status counts it among the waiting payments."""
+    ticket = object()
+    service.waiting_since[ticket] = asyncio.get_running_loop().time()
+    try:
+        return await _run_safely(service, call)
+    finally:
+        del service.waiting_since[ticket]
 
 
 async def run_query[Answer](service: LedgerService, query: Callable[[], Answer]) -> Answer:
-    """Return the result of a query, as `run_call` does. A crash cannot take back what it saw."""
+    """Return the result of a query, once no rebuild runs."""
 
-    async def commit_and_query() -> Answer:
+    async def ask() -> Answer:
         service.check_running()
-        service.file.commit()
         return query()
 
-    return await run_call(service, commit_and_query)
+    return await _run_safely(service, ask)
+
+
+async def _run_safely[Answer](
+    service: LedgerService, call: Callable[[], Awaitable[Answer]]
+) -> Answer:
+    """Await a call once no rebuild runs. A crash cannot take back what it saw.
+
+    The call is repeated if it has met damaged state.
+    """
+    try:
+        while True:
+            while service.keeper.is_rebuilding:
+                await service.events.await_change()
+            with service.guard_file():
+                try:
+                    answer = await call()
+                except Refused:
+                    service.save_answer()
+                    raise
+                service.save_answer()
+                return answer
+    except LinkError:
+        service.check_healthy()  # that names the cause
+        raise
 
 
 async def await_signing(service: LedgerService) -> None:
@@ -38,12 +63,16 @@ async def await_signing(service: LedgerService) -> None:
         await service.events.await_change(or_message=True)
 
 
-async def catch_up(service: LedgerService, *, spares_judge: bool = False) -> list[str]:
+async def catch_up(
+    service: LedgerService, *, spares_judge: bool = False, lists_income: bool = False
+) -> list[str]:
     """Wait up to 4Δ for the blocks that are being decided, or that over f neighbours have.
 
-    A payee that asks right after its payer's call would otherwise often miss the payment. Returns a
-    warning for each ledger that may still be stale. With `spares_judge`, the wait ends while a
-    block waits for the judge, since the caller may be that judge.
+    A payee that asks right after its payer's call would otherwise often miss the payment. With
+    `spares_judge`, the wait ends while a block waits for the judge, who may be the caller.
+
+    Returns a warning for each ledger that may still be stale, and in which the node's own payments
+    can commit. So no other team can take a final answer. `lists_income` adds all other ledgers.
     """
     service.check_running()
     freshness = service.freshness
@@ -59,23 +88,31 @@ async def catch_up(service: LedgerService, *, spares_judge: bool = False) -> lis
                 await service.events.await_change(or_message=True)
                 if is_early:
                     targets = freshness.list_targets()
-    return freshness.list_doubts(targets)
+    return freshness.list_doubts(targets if lists_income else freshness.select_paying(targets))
 
 
 async def await_verdict(
-    service: LedgerService, entry: SignedTransfer, team: str, was_listed: bool = False
+    service: LedgerService,
+    entry: SignedTransfer,
+    team: str,
+    was_listed: bool = False,
+    nonce: int | None = None,
 ) -> Receipt | Cause:
     """List an entry, and return its receipt or the cause of its failure.
 
-    Raises `Refused` if the node cannot list it, unless it `was_listed`, so that others may have it.
-    Raises `LinkError` if the node stops.
+    With a `nonce`, any commit that has it and the node's signature ends the wait with its receipt.
+    Raises `Refused` if the node cannot list the entry, unless it `was_listed`, so that others may
+    have it. Raises `LinkError` if the node stops.
     """
     keeper = service.keeper
     keeper.adopt(team)  # its blocks have the verdict
     while True:
-        while team in keeper.replicas and keeper.replicas[team].is_replaying:
+        while keeper.is_rebuilding or (
+            team in keeper.replicas and keeper.replicas[team].is_replaying
+        ):
             await service.events.await_change()
-        if receipt := keeper.find_receipt(entry.id):
+        paid = None if nonce is None else keeper.store.find_signed(nonce)
+        if receipt := keeper.find_receipt(paid or entry.id):
             return receipt
         try:
             result = await _list_once(service, entry, team)

@@ -1,6 +1,7 @@
 """An SQLite file whose rows have checksums, since SQLite itself notices no flipped bit in a row."""
 
 import contextlib
+import os
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
@@ -18,6 +19,9 @@ Row = tuple[Any, ...]
 _SCRUBBED_ROWS = 1024
 _SCRUBBED_BYTES = 1 << 20
 
+#: Intact rows break no constraint, so such an error is a sign of damage too.
+_DAMAGE_CODES = sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_CONSTRAINT
+
 
 class TableSchema(NamedTuple):
     """A table whose first `keys` columns identify a row. A last column holds the checksum."""
@@ -25,15 +29,23 @@ class TableSchema(NamedTuple):
     name: str
     columns: str
     keys: int = 1
-    #: Whether the node can compute the rows again from its blocks.
-    is_derived: bool = True
     #: Whether a row can be long, which suits SQLite's tables with a rowid.
     has_long_rows: bool = False
 
     @property
+    def key_columns(self) -> list[str]:
+        """The names of the key's columns."""
+        return [column.split()[0] for column in self.columns.split(",")[: self.keys]]
+
+    @property
     def key(self) -> str:
-        """The names of the key's columns, for a query."""
-        return ", ".join(column.split()[0] for column in self.columns.split(",")[: self.keys])
+        """Those names, for a query."""
+        return ", ".join(self.key_columns)
+
+    @property
+    def key_condition(self) -> str:
+        """The condition for a row whose key has one column."""
+        return f"{self.columns.partition(' ')[0]} = ?"
 
     @property
     def definition(self) -> str:
@@ -43,51 +55,94 @@ class TableSchema(NamedTuple):
         return f"CREATE TABLE {self.name} ({columns}){layout}"
 
 
+def connect(path: Path | None, *, read_only: bool = False) -> sqlite3.Connection:
+    """Open a file, or memory for None. One thread at a time may use the connection."""
+    address = ":memory:" if path is None else path.absolute().as_uri()
+    if read_only and path is not None:
+        # SQLite would create the files `-wal` and `-shm`, which a stopped node does not leave.
+        may_change = os.access(path.parent, os.W_OK, effective_ids=True)
+        is_immutable = not (may_change or Path(f"{path}-wal").exists())
+        address += "?immutable=1" if is_immutable else "?mode=ro"
+    file = sqlite3.connect(
+        address, timeout=OPENING_PATIENCE, isolation_level=None, check_same_thread=False, uri=True
+    )
+    # Damaged text then fails its checksum, and not the query.
+    file.text_factory = partial(str, encoding="utf-8", errors="replace")
+    return file
+
+
 class CheckedTables:
     """The connection to the file `path`, or to memory for None. It is always in a transaction.
 
-    All calls raise `FileError` if the file cannot be used. A false checksum in a derived table
-    raises its subclass `DamagedState`.
+    All calls raise `FileError` if the file cannot be used. A false checksum or a damaged page
+    raises its subclass `DamagedState`. So does any call while the attribute `damage` is set.
     """
 
     def __init__(self, path: Path | None, *, read_only: bool) -> None:
         self._path = path
         self._has_written = False
-        self._failure: str | None = None
-        #: False for a file of an older version, which is opened only to be read.
+        self._failure: FileError | None = None
+        #: False for a file of an older version.
         self._has_checksums = True
-        address = ":memory:" if path is None else path.absolute().as_uri()
-        mode = "?mode=ro" if read_only else ""
+        self._is_scrubbed = False
+        #: Why the file waits to be renewed, or None.
+        self.damage: str | None = None
         with self._translate_errors():
-            self._file = sqlite3.connect(
-                address + mode, timeout=OPENING_PATIENCE, isolation_level=None, uri=True
-            )
-        # Damaged text then fails its checksum, and not the query.
-        self._file.text_factory = partial(str, encoding="utf-8", errors="replace")
+            self._connection = connect(path, read_only=read_only)
+
+    @property
+    def is_synced(self) -> bool:
+        """Whether all writes are on disk."""
+        return not self._has_written and self.damage is None
+
+    @property
+    def _file(self) -> sqlite3.Connection:
+        if self.damage is not None:
+            raise DamagedState(self.damage)
+        return self._connection
 
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""
-        if self._has_written:
-            with self._guard_write():
-                self._file.execute("COMMIT")
-                self._file.execute("BEGIN")
+        if self._has_written and self.damage is None:
+            self._write("COMMIT")
+            self._write("BEGIN")
             self._has_written = False
 
     def close(self) -> None:
         """Close the file, and drop the writes since the last `commit`."""
         # SQLite puts off the closing while any cursor is open, and would keep the write lock.
         with contextlib.suppress(sqlite3.Error):
-            self._file.rollback()
-        self._file.close()
+            self._connection.rollback()
+        self._connection.close()
 
     def _find_row(self, table: TableSchema, condition: str, *values: object) -> Row | None:
         """Return the first row that fits a `condition`, without its checksum."""
         try:  # a context manager would double the time of this hot path
             query = f"SELECT * FROM {table.name} WHERE {condition}"
             row = self._file.execute(query, values).fetchone()
-        except sqlite3.Error as error:
-            raise FileError(f"{self._path}: {error}") from None
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            raise self._describe_error(error) from None
         return None if row is None else self._check_row(table, row)
+
+    def _find_by_key(self, table: TableSchema, key: object) -> Row | None:
+        """Return the row with a key of one column. A damaged row does not pass as a missing one."""
+        row = self._find_row(table, table.key_condition, key)
+        if row is None:
+            self._check_neighbours(table, key)
+        return row
+
+    def _check_neighbours(self, table: TableSchema, *start: object) -> None:
+        """Check the rows on both sides of the place at which a search for a key's `start` ends.
+
+        A binary search that a damaged key misleads ends next to that key. So the two checks show
+        that a search has missed no row. The end of the scrub makes them needless.
+        """
+        if self._is_scrubbed:
+            return
+        columns, marks = ", ".join(table.key_columns[: len(start)]), ", ".join("?" * len(start))
+        for side, direction in ("<", "DESC"), (">=", "ASC"):
+            order = ", ".join(f"{column} {direction}" for column in table.key_columns)
+            self._find_row(table, f"({columns}) {side} ({marks}) ORDER BY {order} LIMIT 1", *start)
 
     def _list_rows(self, table: TableSchema, condition: str, *values: object) -> Iterator[Row]:
         for row in self._query(f"SELECT * FROM {table.name} WHERE {condition}", *values):
@@ -95,9 +150,11 @@ class CheckedTables:
 
     def _query(self, query: str, *values: object) -> Iterator[Row]:
         """Yield the rows of any query, unchecked."""
-        with self._translate_errors():
+        try:
             for row in self._file.execute(query, values):  # noqa: UP028 (the file may close first)
                 yield row
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            raise self._describe_error(error) from None
 
     def _check_row(self, table: TableSchema, row: Row) -> Row:
         if not self._has_checksums:
@@ -107,11 +164,14 @@ class CheckedTables:
             raise self._describe_damage(table)
         return fields
 
-    def _describe_damage(self, table: TableSchema) -> FileError:
-        reason = f"{self._path}: its table `{table.name}` is damaged"
-        if table.is_derived:
-            return DamagedState(reason)
-        return FileError(f"{reason}, and no block can replace that; restore a backup")
+    def _describe_damage(self, table: TableSchema) -> DamagedState:
+        return DamagedState(f"{self._path}: its table `{table.name}` is damaged")
+
+    def _describe_error(self, error: Exception) -> FileError:
+        if isinstance(error, UnicodeDecodeError):  # of a column's name, or of a message with one
+            return FileError(f"{self._path}: its tables' definitions are damaged")
+        is_damage = getattr(error, "sqlite_errorcode", 0) & 0xFF in _DAMAGE_CODES
+        return (DamagedState if is_damage else FileError)(f"{self._path}: {error}")
 
     def _scrub_tables(self, tables: Iterable[TableSchema]) -> Iterator[None]:
         """Check each row, and yield between short steps. A row with a damaged key fits no query."""
@@ -127,6 +187,10 @@ class CheckedTables:
                     rows = size = 0
                     yield
                 batch = list(self._list_rows(table, later, *batch[-1][: table.keys]))
+                if batch:  # a damaged key makes the search pass over its row
+                    self._check_neighbours(table, *batch[0][: table.keys])
+            self._find_row(table, f"1 ORDER BY {' DESC, '.join(table.key_columns)} DESC LIMIT 1")
+        self._is_scrubbed = True
 
     def _write_rows(self, table: TableSchema, rows: Sequence[Row], verb: str = "INSERT") -> None:
         if rows:
@@ -134,34 +198,31 @@ class CheckedTables:
             self._write(statement, [(*row, compute_checksum(row)) for row in rows])
 
     def _write(self, statement: str, rows: Sequence[Row] | None = None) -> None:
-        """Run a statement once for each of the `rows`, or else once without any values."""
-        if rows is None or rows:
-            self._has_written = True
-            with self._guard_write():
-                if rows is None:
-                    self._file.execute(statement)
-                else:
-                    self._file.executemany(statement, rows)
+        """Run a statement once for each of the `rows`, or else once without any values.
 
-    @contextlib.contextmanager
-    def _guard_write(self) -> Iterator[None]:
-        """Refuse all writes after a failed one, since SQLite may have undone their transaction."""
+        All writes after a failed one fail too, since SQLite may have undone their transaction.
+        """
+        if rows is not None and not rows:
+            return
+        file = self._file
         if self._failure is not None:
-            raise FileError(self._failure)
+            raise self._failure
+        self._has_written = True
         try:
-            yield
+            if rows is None:
+                file.execute(statement)
+            else:
+                file.executemany(statement, rows)
         except sqlite3.Error as error:
-            self._failure = f"{self._path}: {error}"
-            raise FileError(self._failure) from None
+            self._failure = self._describe_error(error)
+            raise self._failure from None
 
     @contextlib.contextmanager
     def _translate_errors(self) -> Iterator[None]:
         try:
             yield
-        except sqlite3.Error as error:
-            raise FileError(f"{self._path}: {error}") from None
-        except UnicodeDecodeError:  # of a column's name, or of a message that quotes one
-            raise FileError(f"{self._path}: its tables' definitions are damaged") from None
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            raise self._describe_error(error) from None
 
 
 def compute_checksum(fields: Iterable[object]) -> int:

@@ -1,24 +1,23 @@
 """A node's ledgers in an SQLite file: the blocks and receipts, the state, and the wallet."""
 
 import contextlib
-import json
 import sqlite3
-import time
-from collections import OrderedDict
-from collections.abc import Iterator
+import threading
+from collections import OrderedDict, deque
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.encoding import DIGEST_BYTES
+from tmesh.node.storage import ledger_salvage as salvage
 from tmesh.node.storage import ledger_schema as schema
-from tmesh.node.storage.checked_tables import Row
+from tmesh.node.storage.checked_tables import Row, TableSchema
 from tmesh.node.storage.ledger_schema import VERSION
 from tmesh.node.storage.wallet_tables import StoredCall as StoredCall
 from tmesh.node.storage.wallet_tables import WalletTables
 from tmesh.payments.receipts import is_receipt
 from tmesh.payments.store import BlockChanges, DamagedState, LogId, SlotCounts
-from tmesh.payments.transfers import Output, Transfer
-from tmesh.support.errors import FileError, InvalidInput, UnknownVersion
+from tmesh.payments.transfers import Output
+from tmesh.support.errors import FileError, UnknownVersion
 
 _NUMBER_BYTES = 4
 
@@ -29,21 +28,49 @@ _RECENT_OUTPUTS = 4096
 #: the file once for several blocks.
 _LOG_PAGES = 8192
 
+#: The rows of a node's batch: those of about 800 lone payments, or of four full blocks.
+BATCH_ROWS = 8192
+
+#: A batch must fit SQLite's cache, or its pages are written more than once.
+_CACHE_KIB = 8192
+
+#: The count of starts has 32 bits in a message.
+_MAX_STARTS = (1 << 32) - 1
+
 
 class LedgerFile(WalletTables):
     """The `tmesh.payments.store.LedgerStore` of the member with the public key `owner`.
 
     A `path` of None keeps all in memory. With `read_only`, another program may run the node
-    meanwhile. Otherwise a file of version 1 is migrated, which the first `commit` makes durable.
+    meanwhile. Otherwise a file of version 1 is migrated by a rebuild.
 
-    The attribute `damage` says why opening the file has started a rebuild, or is None.
+    `end_step` commits once `batch_rows` have been written. With `renews_later`, `set_items_aside`
+    only sets the attribute `damage`, and the host must then call `renew`.
     """
 
-    def __init__(self, path: Path | None, owner: bytes = b"", *, read_only: bool = False) -> None:
+    def __init__(
+        self,
+        path: Path | None,
+        owner: bytes = b"",
+        *,
+        read_only: bool = False,
+        batch_rows: int = 0,
+        renews_later: bool = False,
+    ) -> None:
         super().__init__(path, owner, read_only=read_only)
         self.lengths: dict[LogId, int] = {}
         self.counts: dict[str, SlotCounts] = {}
-        self.damage: str | None = None
+        #: The calls that were written since the host has last emptied this.
+        self.new_calls: dict[str, StoredCall] = {}
+        #: The key whose wallet the file held when it was opened. It is empty in version 1.
+        self.last_owner = b""
+        self._starts = 0
+        self._batch_rows = batch_rows
+        self._renews_later = renews_later
+        #: The batch ends when SQLite has counted so many changed rows.
+        self._batch_end = batch_rows
+        self._renewal = threading.Lock()
+        self._is_closing = False
         self._log_ids: dict[LogId, int] = {}
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
@@ -53,6 +80,7 @@ class LedgerFile(WalletTables):
             ((version,),) = self._query("PRAGMA user_version")
             if not 0 <= version <= VERSION:
                 raise UnknownVersion.of(f"{path}: ledger", version)
+            self._has_checksums = version != 1
             if read_only:
                 self._open_for_reading(version)
             else:
@@ -65,24 +93,62 @@ class LedgerFile(WalletTables):
 
     def write_counts(self, team: str, counts: SlotCounts) -> None:
         """Store a team's counts of slots."""
+        self.counts[team] = counts  # a renewal takes them from here
         self._write_rows(schema.COUNTS, [(team, *counts)], "REPLACE")
-        self.counts[team] = counts
 
-    def count_start(self) -> int:
-        """Return a number that exceeds all earlier results, once it is committed."""
-        # With the time as a floor, the number still grows after the file was lost or restored.
-        floor = 0 if self._path is None else int(time.time())
-        starts = max(self._read_node()[1] + 1, floor)
-        self._write_rows(schema.NODE, [(0, self.owner, starts)], "REPLACE")
-        return starts
+    def write_call(self, call_id: str, call: StoredCall | None) -> None:
+        super().write_call(call_id, call)
+        if call is None:
+            self.new_calls.pop(call_id, None)
+        else:
+            self.new_calls[call_id] = call
+
+    def write_usual_issuer(self, asset: str, issuer: bytes | None) -> None:
+        super().write_usual_issuer(asset, issuer)
+        self._batch_end = 0  # no journal has it
+
+    def count_start(self, after: int = 0) -> int:
+        """Return a number that exceeds `after` and all earlier results, once it is committed."""
+        # Release 0.13.0 counted from the time, so a wrong clock may have left too high a number.
+        self._starts = max(self._starts if self._starts < _MAX_STARTS else 0, after) + 1
+        self._write_rows(schema.NODE, [(0, self.owner, self._starts)], "REPLACE")
+        return self._starts
+
+    def end_step(self) -> None:
+        """Commit, unless the batch has room for more."""
+        if self.damage is None and self._connection.total_changes >= self._batch_end:
+            self.commit()
+
+    def commit(self) -> None:
+        """Make all writes since the last call durable, all or nothing."""
+        if self.damage is None:
+            super().commit()
+            self._batch_end = self._connection.total_changes + self._batch_rows
+
+    def close(self) -> None:
+        """Close the file, and drop the writes since the last `commit`. A renewal gives up."""
+        self._is_closing = True
+        with self._renewal:
+            super().close()
+
+    def detach_log(self) -> None:
+        """Commit, and leave one file that needs no `-wal` beside it. Only `close` may follow."""
+        self._write("COMMIT")
+        self._write("PRAGMA journal_mode = DELETE")
+
+    def measure_bytes(self) -> int:
+        """Return the size of the file with its write-ahead log."""
+        paths = Path(str(self._path)), Path(f"{self._path}-wal")
+        return sum(path.stat().st_size for path in paths if path.exists())
 
     def save_copy(self, new: Path, target: Path) -> None:
         """Check each row, and copy the file into `new`, which needs no `-wal` beside it.
 
         Errors of the copy name the `target`, which `new` will replace.
         """
-        for _ in self.scrub() if self._has_checksums else ():
-            pass
+        if self._has_checksums:
+            deque(self.scrub(), maxlen=0)
+        self.check_pages()
         new.touch(0o600)
         try:
             with contextlib.closing(sqlite3.connect(new)) as copy:
@@ -124,17 +190,20 @@ class LedgerFile(WalletTables):
 
     def append_item(self, log: LogId, key: bytes, item: bytes, checksum: bytes) -> None:
         """Append an item to a log."""
-        log_id = self._log_ids.setdefault(log, len(self._log_ids))
+        log_id = self._log_ids.get(log, len(self._log_ids))
         position = self.lengths.get(log, 0)
         slots = 0
         if log.has_blocks:
             number = int.from_bytes(key[:_NUMBER_BYTES])
-            slots = self._certified[log.source] = max(
-                self._certified.get(log.source, 0), number + 1
-            )
+            slots = max(self._certified.get(log.source, 0), number + 1)
+        else:  # neighbours remember how far they have read a log, so its order must last
+            self._batch_end = 0
         self._write_rows(schema.ITEMS, [(log_id, position, key, checksum, item)])
         self._write_rows(schema.LOGS, [(log_id, *log, position + 1, slots)], "REPLACE")
+        self._log_ids[log] = log_id
         self.lengths[log] = position + 1
+        if log.has_blocks:
+            self._certified[log.source] = slots
 
     def find_receipt(self, transfer_id: bytes) -> bytes | None:
         """Return a transfer's encoded receipt, if any log has it."""
@@ -183,14 +252,87 @@ class LedgerFile(WalletTables):
         """Check each row of the file, and yield between short steps."""
         return self._scrub_tables(schema.TABLES)
 
-    def set_items_aside(self) -> None:
+    def check_pages(self, is_cancelled: Callable[[], bool] | None = None) -> None:
+        """Check the indices and the structure of the file, in one step that may take long."""
+        self._file.set_progress_handler(is_cancelled, 100_000)
+        ((finding,),) = self._query("PRAGMA integrity_check(1)")
+        if finding != "ok":
+            raise DamagedState(f"{self._path}: it is damaged: {finding.splitlines()[-1]}")
+
+    def set_items_aside(self, reason: str) -> None:
         """Turn all items into spares, and delete all that was derived from them."""
-        self._write("INSERT INTO spares (bytes) SELECT bytes FROM items ORDER BY rowid")
-        for table in schema.REBUILT:
-            self._write(f"DELETE FROM {table.name}")
-        self._cut_history()
+        self.damage = reason
         for cache in (self.lengths, self._log_ids, self._certified, self._recent):
             cache.clear()
+        if not self._renews_later:
+            self.renew()
+            self.damage = None
+
+    def renew(self) -> None:
+        """Replace the file's content by its spares, and by the rows that no block derives.
+
+        That takes long, so any thread may do it. The host then sets `damage` to None. A crash
+        leaves the old content or the new one. Raises `FileError` if a call or a name is damaged.
+        """
+        old = self._connection
+        path = None if self._path is None else Path(f"{self._path}-new")
+        with self._renewal, self._translate_errors(), contextlib.ExitStack() as stack:
+            if not old.in_transaction:  # SQLite has undone the batch, whose calls may be waiting
+                raise FileError(self.damage)
+            if path is not None:
+                _remove_database(path)
+                stack.callback(_remove_database, path)
+            new = LedgerFile(path, self.owner, batch_rows=BATCH_ROWS)
+            stack.callback(new.close)
+            self._copy_into(new)
+            new.commit()
+            old.rollback()
+            new._connection.backup(old)
+            old.execute("BEGIN")
+        self.last_owner = self.owner
+        self._has_checksums = self._is_scrubbed = True
+        self._has_written = False
+        self._failure = None
+
+    def _copy_into(self, new: "LedgerFile") -> None:
+        old = self._connection
+        new.count_start(self._starts % _MAX_STARTS)
+        for team, counts in self.counts.copy().items():
+            new.write_counts(team, counts)
+        new.add_spares(self._watch_copy(salvage.list_items(old), schema.ITEMS, new))
+        if self.last_owner not in (self.owner, b""):  # only the blocks of another node may stay
+            return
+        for call in self._watch_copy(salvage.list_calls(old), schema.CALLS, new):
+            WalletTables.write_call(new, *call)
+        for name in self._watch_copy(salvage.list_names(old), schema.NAMES, new):
+            WalletTables.write_usual_issuer(new, *name)
+        for row in self._watch_copy(salvage.list_history(old), schema.HISTORY, new):
+            new._write_rows(schema.HISTORY, [row])
+
+    def _watch_copy[Field](
+        self, rows: Iterable[Field | None], table: TableSchema, new: "LedgerFile"
+    ) -> Iterator[Field]:
+        for row in rows:
+            if self._is_closing:
+                raise FileError(f"{self._path}: it was closed")
+            if row is None:
+                raise self._describe_loss(table)
+            yield row
+            new.end_step()
+
+    def _describe_loss(self, table: TableSchema) -> FileError:
+        advice = "no block can replace that; run `tmesh ledger restore`"
+        return FileError(f"{self._describe_damage(table)}, and {advice}")
+
+    def add_spares(self, items: Iterable[bytes]) -> None:
+        """Store unverified blocks and receipts, for a keeper to take."""
+        for item in items:
+            self._write("INSERT INTO spares (bytes) VALUES (?)", [(item,)])
+            self.end_step()
+
+    def has_spares(self) -> bool:
+        """Tell whether a rebuild has begun, and has items left to verify."""
+        return self.damage is not None or self.find_spare(0) is not None
 
     def find_spare(self, after: int) -> tuple[int, bytes] | None:
         """Return the first spare whose number exceeds `after`, with that number."""
@@ -205,12 +347,15 @@ class LedgerFile(WalletTables):
         """Delete a spare."""
         self._write("DELETE FROM spares WHERE number = ?", [(number,)])
 
+    def drop_spares(self) -> None:
+        """Delete all spares."""
+        self._write("DELETE FROM spares")
+
     # Opening
 
     def _open_for_reading(self, version: int) -> None:
         if version == 0:
             raise FileError(f"{self._path}: it holds no ledger")
-        self._has_checksums = version == VERSION
         self._file.execute("BEGIN")
         if self._has_checksums:
             self._load_counts()
@@ -222,69 +367,42 @@ class LedgerFile(WalletTables):
         self._file.execute("PRAGMA journal_mode = WAL")
         self._file.execute("PRAGMA synchronous = FULL")
         self._file.execute(f"PRAGMA wal_autocheckpoint = {_LOG_PAGES}")
+        self._file.execute(f"PRAGMA journal_size_limit = {2 * 4096 * _LOG_PAGES}")
+        self._file.execute(f"PRAGMA cache_size = -{_CACHE_KIB}")
         # Outside a transaction, each query would lock the file, which takes longer than itself.
         self._file.execute("BEGIN")
         if version == 0:
-            self._create_tables()
+            for statement in schema.STATEMENTS:
+                self._write(statement)
+            self._write_rows(schema.NODE, [(0, self.owner, 0)])
             self.commit()
         elif version == 1:
-            self._migrate()
+            slots = self._query("SELECT team, count(*) FROM slots GROUP BY team")
+            self.counts = {team: SlotCounts(count) for team, count in slots}
+            self.set_items_aside(f"{self._path}: it has an earlier version")
+            return
         self._load_counts()
         try:
-            self._take_ownership()
+            if self.last_owner not in (self.owner, b"") and self.owner:
+                raise DamagedState(f"{self._path}: it was another node's file")
+            if self.owner and not self.last_owner:
+                self._write_rows(schema.NODE, [(0, self.owner, self._starts)], "REPLACE")
             self._load_logs()
-        except DamagedState as error:
-            self.damage = str(error)
-            self.set_items_aside()
-
-    def _create_tables(self) -> None:
-        for statement in schema.STATEMENTS:
-            self._write(statement)
-        self._write_rows(schema.NODE, [(0, self.owner, 0)])
-
-    def _migrate(self) -> None:
-        """Keep the calls and the counts of slots. A rebuild then derives all else again."""
-        counts = list(self._query("SELECT team, count(*), 0 FROM slots GROUP BY team"))
-        for table in ("logs", "slots", "commits", "imports", "outputs", "wallet", "starts"):
-            self._write(f"DROP TABLE IF EXISTS {table}")
-        for table in ("items", "calls"):
-            self._write(f"ALTER TABLE {table} RENAME TO old_{table}")
-        self._create_tables()
-        self._write_rows(schema.COUNTS, counts)
-        self._write("INSERT INTO spares (bytes) SELECT bytes FROM old_items ORDER BY rowid")
-        for call_id, request, *entry in self._query("SELECT * FROM old_calls ORDER BY rowid"):
-            try:
-                self._migrate_call(call_id, request, SignedTransfer(*entry))
-            except InvalidInput, ValueError, TypeError, LookupError, AttributeError:
-                raise self._describe_damage(schema.CALLS) from None
-        for table in ("items", "calls"):
-            self._write(f"DROP TABLE old_{table}")
-
-    def _migrate_call(self, call_id: str, request: str, entry: SignedTransfer) -> None:
-        paid = Transfer.decode(entry.body).outputs[0]
-        _, named_issuer, *_ = json.loads(request)
-        self.write_call(call_id, StoredCall(entry, is_bare=not named_issuer))
-        if not named_issuer:
-            self.write_usual_issuer(paid.asset, paid.issuer)
-
-    def _take_ownership(self) -> None:
-        """Record the owner. Of another node's file, only the blocks and receipts may stay."""
-        last_owner, starts = self._read_node()
-        if self.owner in (last_owner, b""):
-            return
-        self._write_rows(schema.NODE, [(0, self.owner, starts)], "REPLACE")
-        if last_owner:
-            for table in (schema.CALLS, schema.NAMES, schema.HISTORY):
-                self._write(f"DELETE FROM {table.name}")
-            raise DamagedState(f"{self._path}: it was another node's file")
-
-    def _read_node(self) -> Row:
-        if (row := self._find_row(schema.NODE, "1")) is None:
-            raise self._describe_damage(schema.NODE)
-        return row[1:]
+        except DamagedState as damage:
+            self.set_items_aside(str(damage))
 
     def _load_counts(self) -> None:
-        self.counts = {row[0]: SlotCounts(*row[1:]) for row in self._list_rows(schema.COUNTS, "1")}
+        nodes, counts = map(self._read_whole, (schema.NODE, schema.COUNTS))
+        if len(nodes) != 1:
+            raise self._describe_loss(schema.NODE)
+        _, self.last_owner, self._starts = nodes[0]
+        self.counts = {row[0]: SlotCounts(*row[1:]) for row in counts}
+
+    def _read_whole(self, table: TableSchema) -> list[Row]:
+        try:
+            return list(self._list_rows(table, "1"))
+        except DamagedState:
+            raise self._describe_loss(table) from None
 
     def _load_logs(self) -> None:
         for row in list(self._list_rows(schema.LOGS, "1")):
@@ -298,6 +416,17 @@ class LedgerFile(WalletTables):
                 self._certified[source] = slots
 
 
+def remove_log(path: Path) -> None:
+    """Delete the write-ahead log of a closed file, which would damage a file in its place."""
+    for suffix in ("-wal", "-shm"):
+        Path(f"{path}{suffix}").unlink(missing_ok=True)
+
+
+def _remove_database(path: Path) -> None:
+    remove_log(path)
+    path.unlink(missing_ok=True)
+
+
 class _TeamTables:
     """The `tmesh.payments.store.TeamStore` of one team in a `LedgerFile`."""
 
@@ -309,6 +438,8 @@ class _TeamTables:
         return self._file._certified.get(self._team, 0)
 
     def count_applied(self) -> int:
+        if self._file.damage is not None:
+            return 0
         condition = "team = ? ORDER BY number DESC LIMIT 1"
         row = self._file._find_row(schema.SLOTS, condition, self._team)
         return 0 if row is None else row[1] + 1
@@ -324,22 +455,24 @@ class _TeamTables:
         return self._file._read_item(condition, start, start + b"\xff" * 32, log_id)[-1]
 
     def find_backed(self, before: int) -> int | None:
+        if not before:
+            return None
         condition = "team = ? AND number < ? AND is_backed ORDER BY number DESC LIMIT 1"
         row = self._file._find_row(schema.SLOTS, condition, self._team, before)
         return None if row is None else row[1]
 
     def find_output(self, output_id: bytes) -> Output | None:
         output = self._file._recent.get(output_id)
-        if output is None and (row := self._file._find_row(schema.OUTPUTS, "id = ?", output_id)):
+        if output is None and (row := self._file._find_by_key(schema.OUTPUTS, output_id)):
             output = Output(*row[1:])
         return output if output is not None and output.team == self._team else None
 
     def find_commit(self, transfer_id: bytes) -> tuple[int, int] | None:
-        row = self._file._find_row(schema.COMMITS, "id = ?", transfer_id)
+        row = self._file._find_by_key(schema.COMMITS, transfer_id)
         return (row[2], row[3]) if row is not None and row[1] == self._team else None
 
     def has_imported(self, output_id: bytes) -> bool:
-        row = self._file._find_row(schema.IMPORTS, "id = ?", output_id)
+        row = self._file._find_by_key(schema.IMPORTS, output_id)
         return row is not None and row[1] == self._team
 
     def write_slot(self, number: int, changes: BlockChanges | None) -> None:

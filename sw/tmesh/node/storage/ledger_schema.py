@@ -8,13 +8,12 @@ VERSION = 2
 _OUTPUT = "id BLOB, issuer BLOB, asset TEXT, amount INTEGER, owner BLOB, team TEXT"
 
 # No block can replace these.
-NODE = TableSchema("node", "id INTEGER, owner BLOB, starts INTEGER", is_derived=False)
-COUNTS = TableSchema("counts", "team TEXT, reached INTEGER, wanted INTEGER", is_derived=False)
-NAMES = TableSchema("names", "asset TEXT, issuer BLOB", is_derived=False)
+NODE = TableSchema("node", "id INTEGER, owner BLOB, starts INTEGER")
+COUNTS = TableSchema("counts", "team TEXT, reached INTEGER, wanted INTEGER")
+NAMES = TableSchema("names", "asset TEXT, issuer BLOB")
 CALLS = TableSchema(
     "calls",
     "id TEXT, id_hash INTEGER, body BLOB, proofs BLOB, is_bare INTEGER",
-    is_derived=False,
     has_long_rows=True,
 )
 
@@ -44,11 +43,11 @@ HISTORY = TableSchema(
     has_long_rows=True,
 )
 
-#: A rebuild empties these tables. It keeps the history, so that cursors stay valid.
-REBUILT = (HOLDINGS, WALLET, SIGNED, LOGS, SLOTS, OUTPUTS, IMPORTS, COMMITS, ITEMS)
+#: A rebuild derives these tables again. It keeps the history, so that cursors stay valid.
+_REBUILT = (HOLDINGS, WALLET, SIGNED, LOGS, SLOTS, OUTPUTS, IMPORTS, COMMITS, ITEMS)
 
 #: In the order of a scrub. It starts with the short tables, and those that a balance comes from.
-TABLES = (NODE, COUNTS, NAMES, *REBUILT, CALLS, HISTORY)
+TABLES = (NODE, COUNTS, NAMES, *_REBUILT, CALLS, HISTORY)
 
 STATEMENTS = (
     *(table.definition for table in TABLES),

@@ -1,8 +1,15 @@
-"""The fixture for tests of the ledger's commands."""
+"""The fixtures for tests of the ledger on nodes."""
 
 import pytest
 
 from tmesh.cli import main
+from tmesh.node.storage import records
+
+
+@pytest.fixture
+def short_journals(monkeypatch):
+    """As under load, a journal drops each block and call once the ledger's file has it."""
+    monkeypatch.setattr(records, "WASTE", 0)
 
 
 @pytest.fixture

@@ -14,11 +14,14 @@ from tests.sw.node.swarms import simulated, split
 from tests.sw.payments.bench import SECOND_GENESIS, Bench, certify, credit, make_block
 from tmesh import Node, TMeshError, merge
 from tmesh.node.home import SEALS, Home
-from tmesh.node.storage import checked_tables, ledger_schema, records
+from tmesh.node.storage import checked_tables, ledger_schema
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import MayStillCommit, Refused, Transfer
 from tmesh.payments.replica import Replica
 from tmesh.support.errors import FileError
+
+#: A journal that still has a damaged block or call would replace it.
+pytestmark = pytest.mark.usefixtures("short_journals")
 
 #: No block can replace these tables.
 KEPT = ["node", "counts", "names", "calls"]
@@ -143,6 +146,7 @@ async def test_a_running_node_repairs_a_row_when_it_reads_it(tmp_path, monkeypat
 async def test_a_damaged_id_cannot_hide_its_call(tmp_path, monkeypatch):
     folders, _ = await fill_each_table(tmp_path)
     monkeypatch.setattr(LedgerFile, "scrub", lambda file: iter(()))
+    monkeypatch.setattr(LedgerFile, "check_pages", lambda file: None)
     flip_bit(folders[3], "calls", 0)
     async with running(folders) as nodes:
         with pytest.raises(MayStillCommit, match="`calls` is damaged"):
@@ -196,9 +200,8 @@ async def test_a_rebuild_keeps_the_blocks_after_a_damaged_one(tmp_path, caplog):
             assert await count_credit([node, lagging]) == [70, 30]
 
 
-async def seek_second_value(place, monkeypatch):
+async def seek_second_value(place):
     """A node loses the block of a payment. A liar and a lagging member then list its rival."""
-    monkeypatch.setattr(records, "WASTE", 0)  # as under load, no journal keeps a certified slot
     folders = make_swarm(place, ledger=2)
     honest, damaged, lagging, liar = folders
     async with running(folders) as nodes:
@@ -223,8 +226,8 @@ async def seek_second_value(place, monkeypatch):
 
 
 @simulated
-async def test_no_second_value_comes_of_a_rebuild(tmp_path, monkeypatch):
-    outcome, history = await seek_second_value(tmp_path, monkeypatch)
+async def test_no_second_value_comes_of_a_rebuild(tmp_path):
+    outcome, history = await seek_second_value(tmp_path)
     assert isinstance(outcome, Refused)
     assert (len(history.sound), history.captured) == (2, {})
 
@@ -232,7 +235,7 @@ async def test_no_second_value_comes_of_a_rebuild(tmp_path, monkeypatch):
 @simulated
 async def test_without_its_count_of_slots_the_node_would_help_to_fork(tmp_path, monkeypatch):
     monkeypatch.setattr(Replica, "is_whole", True)
-    _, history = await seek_second_value(tmp_path, monkeypatch)
+    _, history = await seek_second_value(tmp_path)
     assert len(history.pruned) == 2
 
 

@@ -54,6 +54,7 @@ async def test_a_restored_node_repeats_a_hundred_ids_and_pays_none(tmp_path, led
             assert await count_credit([node, *others]) == [750, 240, 40, 10]
 
 
+@pytest.mark.usefixtures("short_journals")
 @simulated
 async def test_a_restored_node_signs_nothing_while_it_hears_nobody(tmp_path):
     folders = make_swarm(tmp_path, ledger=2)

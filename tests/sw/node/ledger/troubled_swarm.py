@@ -25,7 +25,6 @@ from tmesh.node.ledger import planner
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network import transport
 from tmesh.node.network.addresses import split_address
-from tmesh.node.storage import ledger_file
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments.copies import LedgerCopies
 from tmesh.payments.roster import find_team
@@ -156,6 +155,8 @@ class TroubledSwarm:
         self.files = []
         #: By team and slot number: the time at which the first node held that certificate.
         self.certified_at = {}
+        #: The machines whose nodes do not restart.
+        self.held = set()
         self._tasks = tasks
         self._make_options = make_options
 
@@ -183,7 +184,6 @@ class TroubledSwarm:
             (planner, "secrets", types.SimpleNamespace(randbits=nonces.getrandbits)),
             *((random, n, getattr(choices, n)) for n in ("choice", "shuffle", "uniform")),
             (transport, "time", clock),
-            (ledger_file, "time", clock),
             (os, "fsync", lambda file: None),
             (Node, "_make_wire", lambda node: MemoryWire(self.network, node._home)),
             (LedgerFile, "commit", lambda file: self._commit_or_die(file, commit)),
@@ -220,6 +220,18 @@ class TroubledSwarm:
     def split(self, machines):
         """Cut the links between some machines and all others. Without any, heal the cut."""
         self.network.apart = {split_address(machine.card.address) for machine in machines}
+
+    async def switch_off(self, machines, is_clean=False):
+        """Stop or kill some nodes, and keep them off until they leave `held`."""
+        self.held.update(machines)
+        while any(machine.node is not None for machine in machines):
+            for machine in machines:
+                if is_clean and machine.is_up:
+                    machine.node._host.stop(None)
+                machine.kill()
+            await asyncio.sleep(POLL)
+        for machine in machines:
+            machine.is_killed = False
 
     def calm_down(self):
         """End all splits, losses and kills."""
@@ -285,16 +297,17 @@ class TroubledSwarm:
     async def _keep_running(self, machine):
         """Restart a node after each kill and each change, until it has left the swarm."""
         while True:
+            while machine in self.held:
+                await asyncio.sleep(POLL)
             machine.is_killed = False
             with contextlib.suppress(Killed):
                 async with Node(machine.folder, **self._make_options(machine)) as node:
                     machine.node = node
-                    try:
-                        await node.wait()
-                    finally:
-                        machine.node = None
-                if not node.succeeded:
+                    await node.wait()
+                if not node.succeeded and machine not in self.held:
+                    machine.node = None
                     return
+            machine.node = None
             await asyncio.sleep(self.rng.choice([0.01, 0.3, 1.5]))
 
     def _commit_or_die(self, file, commit):

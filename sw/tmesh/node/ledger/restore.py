@@ -1,0 +1,194 @@
+"""`tmesh ledger restore`: gives a stopped node a new ledger file, from a backup.
+
+A restore trusts no row of a backup. It takes the blocks, receipts and calls whose signatures hold,
+and derives all else. It also takes them from the node's old file and journal, and so loses nothing.
+"""
+
+import contextlib
+import itertools
+import logging
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
+from pathlib import Path
+
+from tmesh.consensus.teams.rounds import name_team
+from tmesh.consensus.wire import Signer
+from tmesh.node.home import BELIEFS, SWARM, Home
+from tmesh.node.ledger.batches import read_journals, recover_batch
+from tmesh.node.ledger.offline import check_path
+from tmesh.node.members import Swarm
+from tmesh.node.storage import ledger_salvage as salvage
+from tmesh.node.storage.checked_tables import connect
+from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile, remove_log
+from tmesh.node.storage.ledger_records import LedgerRecords, encode_counts
+from tmesh.node.storage.ledger_schema import VERSION
+from tmesh.node.storage.records import Records
+from tmesh.node.storage.wallet_tables import StoredCall
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.roster import SwarmRoster, find_team
+from tmesh.payments.transfers import Proofs, Transfer, normalise_text
+from tmesh.support.errors import FileError, InvalidInput, UnknownVersion
+from tmesh.support.files import named, replacing
+
+log = logging.getLogger("tmesh.node")
+
+_STEPS_PER_REPORT = 256
+
+
+def restore_ledger(
+    folder: Path,
+    file: object,
+    force: bool = False,
+    progress: Callable[[int], None] = lambda blocks: None,
+    warn: Callable[[str], None] = log.warning,
+) -> dict[str, int]:
+    """Restore the node in `folder` from the backup `file`. Return each ledger's height.
+
+    With `force`, the node forgets those of its slots that are still missing. The callback
+    `progress` gets the number of applied blocks now and then.
+    """
+    backup, home = check_path(file), Home(folder)
+    key = Signer(0, home.secret).public
+    if not (folder / SWARM).exists():
+        raise InvalidInput(f"{folder / SWARM}: missing: copy a member's, or the proposal")
+    swarm = Swarm.load(folder / SWARM)
+    roster = SwarmRoster(swarm.geneses[:-1] if swarm.proposed else swarm.geneses)
+    path = home.find_ledger(swarm.geneses[0])
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(home.open_journal(folder / BELIEFS))  # a running node holds its lock
+        found = read_journals(home, roster.geneses)
+        with replacing(path) as new, contextlib.ExitStack() as files:
+            sources = [files.enter_context(_open_source(backup))]
+            if path.exists() and not path.samefile(backup):
+                with contextlib.suppress(FileError):  # the old file may be beyond reading
+                    sources.append(files.enter_context(_open_source(path)))
+            store = files.enter_context(
+                contextlib.closing(LedgerFile(new, key, batch_rows=BATCH_ROWS))
+            )
+            keeper = Keeper(roster, key, store)
+            for team in SwarmRoster(swarm.geneses).list_teams(key) or _list_default(keeper):
+                keeper.adopt(team)
+            derive = partial(_derive, keeper, store, progress)
+            derive(salvage.list_items(sources[0]))
+            _check_verified(backup, keeper, warn)
+            for source in sources[1:]:
+                derive(salvage.list_items(source))
+            derive(encoded for _, encoded in found.list_blocks())
+            for source in sources:
+                _take_calls(source, keeper, store)
+            recover_batch(found, keeper, store)
+            missing = _find_missing(found, keeper)
+            if force and missing:
+                store.drop_spares()
+            store.detach_log()
+            files.close()
+            remove_log(path)
+        if force and missing:
+            _forget_slots(home, roster, found, missing, keeper)
+    for team, count in missing.items():
+        warn(_describe_missing(team, count - keeper.replicas[team].state.slot.number, force))
+    return {team: replica.state.tip.height for team, replica in keeper.replicas.items()}
+
+
+@contextlib.contextmanager
+def _open_source(path: Path) -> Iterator[sqlite3.Connection]:
+    """Open a ledger's file for reading. Raises `FileError` if it is none."""
+    with named(path):
+        path.open("rb").close()
+    with contextlib.closing(connect(path, read_only=True)) as file:
+        try:
+            file.execute("BEGIN")
+            ((version,),) = file.execute("PRAGMA user_version")
+            if not 0 <= version <= VERSION:
+                raise UnknownVersion.of(f"{path}: ledger", version)
+            file.execute("SELECT bytes FROM items LIMIT 0")
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            raise FileError(f"{path}: it holds no ledger: {error}") from None
+        yield file
+
+
+def _list_default(keeper: Keeper) -> list[str]:
+    """List the ledgers for a key without a team: all of them, if it is no member yet."""
+    is_known = keeper.joined_teams or keeper.roster.find_agent(keeper.key) is not None
+    return [] if is_known else keeper.roster.prefixes
+
+
+def _derive(
+    keeper: Keeper, store: LedgerFile, progress: Callable[[int], None], items: Iterable[bytes]
+) -> None:
+    """Verify some blocks and receipts, and apply all that the store then has."""
+    store.add_spares(items)
+    keeper.take_new_spares()
+    for step in itertools.count():
+        if not keeper.advance(None):
+            return
+        if step % _STEPS_PER_REPORT == 0:
+            progress(sum(replica.state.slot.number for replica in keeper.replicas.values()))
+
+
+def _check_verified(backup: Path, keeper: Keeper, warn: Callable[[str], None]) -> None:
+    """Warn of a backup's false items. Raise `InvalidInput` if it has no others."""
+    if not keeper.false_spares:
+        return
+    if not (keeper.store.lengths or keeper.store.has_spares()):
+        raise InvalidInput(f"{backup}: its blocks are of another swarm, or of a later generation")
+    causes = f"damaged, false, or of later members than those in {SWARM}"
+    warn(f"{backup}: {keeper.false_spares:,} of its blocks or receipts are {causes}")
+
+
+def _take_calls(source: sqlite3.Connection, keeper: Keeper, store: LedgerFile) -> None:
+    """Take the calls that the node has signed, and the bare names that those bear out."""
+    meanings = set[tuple[str, bytes]]()
+    for call_id, call in filter(None, salvage.list_calls(source)):
+        with contextlib.suppress(InvalidInput, LookupError):
+            if isinstance(call_id, str) and _is_own(call, keeper):
+                paid = Transfer.decode(call.entry.body).outputs[0]
+                meanings.add((normalise_text(paid.asset), paid.issuer))
+                store.write_call(call_id, call)
+                store.new_calls.clear()
+                store.end_step()
+    for name in salvage.list_names(source):
+        if name in meanings:
+            store.write_usual_issuer(*name)
+
+
+def _is_own(call: StoredCall, keeper: Keeper) -> bool:
+    entry = call.entry
+    Transfer.decode(entry.body)  # that checks the type too
+    return Proofs.decode(entry.proofs).has_signed(keeper.key, keeper.roster.swarm_id, entry.id)
+
+
+def _find_missing(found: LedgerRecords, keeper: Keeper) -> dict[str, int]:
+    """Return the journal's count of finished slots, for each ledger that stays below it."""
+    missing = {}
+    for team in keeper.joined_teams:
+        count = max(found.counts.get(team, 0), found.committed.get(team, 0) - 1)
+        if keeper.replicas[team].state.slot.number < count:
+            missing[team] = count
+    return missing
+
+
+def _forget_slots(
+    home: Home, roster: SwarmRoster, found: LedgerRecords, teams: Mapping[str, int], keeper: Keeper
+) -> None:
+    """Lower the journal's counts of some `teams`, and drop its votes in their later slots."""
+    counts = {team: keeper.replicas[team].state.slot.number for team in keeper.joined_teams}
+    with home.open_journal(home.find_journal(roster.genesis)) as journal:
+        records = Records(journal, ())
+        records.replace(encode_counts(counts))
+        for slot_id, slot in found.slots.items():
+            team = find_team(slot) or ""
+            if team in teams and slot.number >= counts[team]:
+                records.forget(slot_id)
+        records.compact()
+
+
+def _describe_missing(team: str, slots: int, force: bool) -> str:
+    missing = f"{slots:,} finished slots of {name_team(team)}"
+    if force:
+        return f"the node has forgotten {missing}, so a coin may now be paid twice"
+    return (
+        f"the node lacks {missing}, and signs nothing until a neighbour has sent them; "
+        "if they exist nowhere, --force forgets them"
+    )
