@@ -248,6 +248,8 @@ class Wallet:
         )
 
     def _find_receipts(self, coins: Sequence[Coin], team: str) -> list[bytes]:
+        if len(self._keeper.roster.teams) == 1:
+            return []
         inputs = (coin.id for coin in coins)
         return find_input_receipts(inputs, team, self._keeper.store.find_receipt)
 

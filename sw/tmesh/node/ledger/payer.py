@@ -44,6 +44,8 @@ class Payer:
         self._planner = Planner(service, self._records, secret)
         self._calls = 0
         self._turns: dict[str, _Turns] = {}
+        #: Bare names whose issuer the file is known to hold, which spares two queries of each call.
+        self._pinned = set[str]()
 
     async def issue(self, order: PaymentOrder, call_id: str) -> Receipt:
         """Create an amount of one of the node's own assets. Raises `Refused`."""
@@ -140,7 +142,8 @@ class Payer:
                 raise failure.refusal from None
         except Refused as refusal:
             if has_pinned and not refusal.may_commit:  # it was no payment after all
-                self._service.file.write_usual_issuer(normalise_text(call.order.asset), None)
+                self._pinned.discard(name := normalise_text(call.order.asset))
+                self._service.file.write_usual_issuer(name, None)
             raise
 
     async def _settle(
@@ -157,7 +160,10 @@ class Payer:
     def _pin_bare_name(self, call: WalletCall, body: bytes) -> bool:
         """Remember the issuer that a bare name has meant in a transfer. Tell if that is new."""
         file, name = self._service.file, normalise_text(call.order.asset)
-        if call.order.issuer or file.find_usual_issuer(name) is not None:
+        if call.order.issuer or name in self._pinned:
+            return False
+        if file.find_usual_issuer(name) is not None:
+            self._pinned.add(name)
             return False
         file.write_usual_issuer(name, Transfer.decode(body).outputs[0].issuer)
         return True
