@@ -93,6 +93,10 @@ class TeamState:
         except Refused as refusal:
             return refusal.cause
 
+    def note_own(self, entry: SignedTransfer) -> None:
+        """Remember an entry that the member has just signed, whose signature needs no check."""
+        self._validator.note_own(entry)
+
     def check_agenda(self, version: int = 0) -> list[ValidTransfer | Cause]:
         """Return the result of `check_entry` for each entry of the agenda."""
         version = version or self._roster.version

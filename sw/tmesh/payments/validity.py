@@ -19,6 +19,9 @@ from tmesh.payments.store import TeamStore
 from tmesh.payments.transfers import Output, Proofs, Transfer, split_output_id
 from tmesh.support.errors import InvalidInput
 
+#: A validator remembers at most this many entries that its own member has signed.
+_MAX_OWN_ENTRIES = 4096
+
 
 class ValidTransfer(NamedTuple):
     """A transfer that may commit, with the outputs that it would spend."""
@@ -46,6 +49,13 @@ class Validator:
         self._roster = roster
         self._team = team
         self._store = store
+        self._own_entries = set[SignedTransfer]()
+
+    def note_own(self, entry: SignedTransfer) -> None:
+        """Skip the next check of the signature of an entry that the member has just signed."""
+        if len(self._own_entries) >= _MAX_OWN_ENTRIES:
+            self._own_entries.clear()
+        self._own_entries.add(entry)
 
     def check_entry(self, entry: SignedTransfer, height: int, version: int) -> ValidTransfer:
         """Raise `Refused` unless a block of this `height` and `version` may commit `entry`."""
@@ -64,7 +74,11 @@ class Validator:
                 output = self._import_output(output_id, proofs, version)
                 imported.append(output_id)
             spent.append(output)
-        check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id, version)
+        if entry in self._own_entries:
+            self._own_entries.remove(entry)
+            _require_signers(transfer, spent, proofs)
+        else:
+            check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id, version)
         return ValidTransfer(transfer_id, transfer, spent, imported)
 
     def is_spent(self, output_id: bytes) -> bool:
@@ -148,15 +162,20 @@ def check_signers(
     version: int,
 ) -> None:
     """Raise `Refused` unless all owners have signed, and each issuer whose asset's sum changes."""
+    for key in _require_signers(transfer, spent, proofs):
+        is_barred = VERSIONS[version].refuses_weak_keys and is_weak(key)
+        if is_barred or not proofs.has_signed(key, swarm_id, transfer_id):
+            raise Refused(Cause.FALSE_SIGNATURE)
+
+
+def _require_signers(transfer: Transfer, spent: Sequence[Output], proofs: Proofs) -> set[bytes]:
+    """Return the keys that must sign. Raises `Refused` if the proofs lack one."""
     owners, issuers = _list_signers(transfer, spent)
     if not owners <= proofs.signatures.keys():
         raise Refused(Cause.UNSIGNED)
     if not issuers <= proofs.signatures.keys():
         raise Refused(Cause.UNBALANCED)
-    for key in owners | issuers:
-        is_barred = VERSIONS[version].refuses_weak_keys and is_weak(key)
-        if is_barred or not proofs.has_signed(key, swarm_id, transfer_id):
-            raise Refused(Cause.FALSE_SIGNATURE)
+    return owners | issuers
 
 
 def _list_signers(transfer: Transfer, spent: Sequence[Output]) -> tuple[set[bytes], set[bytes]]:

@@ -243,9 +243,11 @@ class Wallet:
         transfer = Transfer(inputs, outputs, order.memo, expiry, nonce, team)
         if any(output.team != team for output in outputs):
             self._check_receipt_size(transfer)
-        return transfer.sign(
-            self._keeper.roster.swarm_id, [self._secret], self._find_receipts(coins, team)
-        )
+        receipts = self._find_receipts(coins, team)
+        entry = transfer.sign(self._keeper.roster.swarm_id, [self._secret], receipts)
+        if team in self._keeper.replicas:
+            self._keeper.replicas[team].state.note_own(entry)
+        return entry
 
     def _find_receipts(self, coins: Sequence[Coin], team: str) -> list[bytes]:
         if len(self._keeper.roster.teams) == 1:

@@ -7,7 +7,7 @@ import pytest
 from tests.sw.consensus.sections.harness import STAND_IN
 from tmesh.payments import Cause, Refused, Transfer
 from tmesh.payments.logs import LedgerMessage, encode_message
-from tmesh.payments.transfers import MAX_AMOUNT
+from tmesh.payments.transfers import MAX_AMOUNT, Proofs
 from tmesh.payments.wallet import PaymentOrder, Wallet
 
 from .bench import ALICE, BOB, ISSUER, KEYS, SECRETS, TEAM_GENESIS, Bench, credit, make_genesis
@@ -56,6 +56,18 @@ def test_a_payment_takes_the_largest_coins_and_returns_the_change(coins, amount,
     bench.issue(*map(credit, coins))
     assert pay(bench, order(amount)) == 0
     assert (list_amounts(bench, BOB), list_amounts(bench, ALICE)) == ([amount], left)
+
+
+def test_a_member_trusts_only_the_very_signature_that_it_has_made():
+    bench = Bench(me=ALICE)
+    bench.issue(credit(9))
+    wallet = open_wallet(bench)
+    entry = wallet.plan_payment(order(4)).payment
+    forged = entry._replace(proofs=Proofs({ALICE: bytes(64)}).encode())
+    assert bench.state.check_entry(forged) == Cause.FALSE_SIGNATURE
+    assert bench.state.check_entry(wallet.plan_issue(order(4))) == Cause.UNBALANCED
+    assert bench.state.check_entry(entry) == bench.state.check_entry(entry)
+    assert bench.commit(entry).id == entry.id
 
 
 def test_two_equal_issues_both_commit():
