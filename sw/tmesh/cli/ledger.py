@@ -7,7 +7,7 @@ import typer
 
 from tmesh.cli.amounts import AmountCommand, parse_amount, parse_share
 from tmesh.cli.entry import keep_success
-from tmesh.cli.ledger_files import backup, merge, sweep
+from tmesh.cli.ledger_files import backup, merge, restore, sweep
 from tmesh.cli.ledger_options import KEY_NAMES, expect_commit, report_commit, report_failure
 from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
 from tmesh.cli.ledger_queries import Owner as Owner
@@ -186,5 +186,5 @@ def deposit(
 
 for _query in (balance, coins, lookup, receipt):
     ledger.command(cls=QuickCommand)(_query)
-for _command in (history, watch, backup, sweep, merge):
+for _command in (history, watch, backup, restore, sweep, merge):
     ledger.command()(_command)

@@ -11,6 +11,7 @@ from tmesh.node.ledger.keys import KeyName, Payees, list_pairs
 from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger, sweep_coins
 from tmesh.node.ledger.requests import Connector, LedgerRequests
+from tmesh.node.ledger.restore import restore_ledger
 from tmesh.payments.account import Cursor, HistoryRow, Holding
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.roster import NO_LEDGER
@@ -164,6 +165,14 @@ class LedgerClient:
     def backup(self, file: str | Path) -> None:
         """Copy the node's ledger into one `file`. The node need not run."""
         back_up_ledger(self._folder, file)
+
+    def restore(self, file: str | Path, *, force: bool = False) -> dict[str, int]:
+        """Verify a backup, and put it in place. Return each ledger's height, by its team's prefix.
+
+        The node must be stopped. With `force`, it forgets the slots that it has finished and that
+        are still missing, so a coin may be paid twice.
+        """
+        return restore_ledger(self._folder, file, force)
 
     def sweep(self, to: KeyName, *, ledger: str | Path | None = None) -> list[SignedTransfer]:
         """Sign a transfer of each of the node's coins, for any member to `submit`.

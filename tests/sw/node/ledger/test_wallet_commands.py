@@ -101,6 +101,16 @@ def test_the_shell_backs_up_a_running_node_and_submits_a_sweep(shell):
     assert Path("b").exists()
 
 
+def test_the_client_and_the_shell_restore_a_backup(shell):
+    (folder,) = make_swarm(Path(), 1, ledger=2)
+    ledger = Client(folder, PATIENCE).ledger
+    receipt = run_beside([folder], lambda: ledger.issue(5, "credit"))
+    ledger.backup("robot.backup")
+    assert ledger.restore("robot.backup") == {"": receipt.height}
+    shell(f"ledger restore {folder} robot.backup")
+    assert [holding.amount for holding in run_beside([folder], ledger.balance)] == [5]
+
+
 def test_a_clients_watch_starts_when_it_is_called(tmp_path):
     folders = make_swarm(tmp_path, 1)
     ledger = Client(folders[0], PATIENCE).ledger
