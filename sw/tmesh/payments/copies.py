@@ -25,6 +25,9 @@ from tmesh.support.errors import InvalidInput
 #: For each team, the certificates that the agent keeps for neighbours that are about to finish.
 _RECENT_SLOTS = 4
 
+#: The most certificates that stay decoded until they are applied.
+_MAX_DECODED = 128
+
 #: The most spares that one step of a rebuild verifies.
 _SPARES_AT_ONCE = 32
 
@@ -64,6 +67,7 @@ class LedgerCopies:
         self._notices: list[SectionEffect | Notice] = []
         #: The slots whose blocks have seemed to break a rule, and have started a rebuild.
         self._doubted = set[Slot]()
+        self._decoded: dict[Slot, SlotCertificate] = {}
         self._is_taking_spares = False
         self._last_spare = 0
         #: The numbers of the spares that wait for a missing certificate, and of those that did.
@@ -142,6 +146,8 @@ class LedgerCopies:
                 TeamCaptured(team, f"it has certified two values in slot {number}")
             )
         self.logs.append(log, key, certificate.encoded)
+        if number == certified and team in self.replicas and len(self._decoded) < _MAX_DECODED:
+            self._decoded[certificate.slot] = certificate
         if team not in self.replicas and self._lists_own_coin(certificate, team):
             self.adopt(team)
         if self._early_spares and (due := self._early_spares.pop(name_slot(team, number + 1), [])):
@@ -294,6 +300,7 @@ class LedgerCopies:
     def start_rebuild(self, reason: str) -> None:
         """Delete the state and the coins, so that `advance` derives them again."""
         self.store.set_items_aside(reason)
+        self._decoded.clear()
         self.logs.forget_cursors()
         self._open_replicas()
         self.take_new_spares()

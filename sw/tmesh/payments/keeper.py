@@ -223,7 +223,8 @@ class Keeper(LedgerCopies, Mandate):
         is_logged = replica.has_next_slot
         if own is not None:
             self.add_certificate(own)
-        return state.load_certificate(state.slot.number) if is_logged else own
+        decoded = self._decoded.pop(state.slot, None)
+        return decoded or (state.load_certificate(state.slot.number) if is_logged else own)
 
     def _is_due(self, replica: Replica, agent: SectionAgent, mandate: Mandate) -> bool:
         slot = replica.state.slot

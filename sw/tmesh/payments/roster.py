@@ -32,6 +32,7 @@ class SwarmRoster:
         self.version = self.genesis.ledger_version
         #: The indices of the geneses with the ledger, the newest first.
         self.generations = [n for n in reversed(range(len(geneses))) if geneses[n].has_ledger]
+        self._last_certifier = self.generations[0]
         #: Owners' signatures cover this id, so they outlast a change of members.
         self.swarm_id = geneses[0].id
         #: The present members of each ledger, by prefix. Prefixes never change.
@@ -70,7 +71,10 @@ class SwarmRoster:
         Raises `InvalidCertificate` if none did. A genesis without the rule `ledger` does not count,
         since any one of its members could have had a ledger's slot decided.
         """
-        return self.check_votes(certificate, self.generations)
+        # Blocks come in their order, so the last one's generation mostly fits.
+        others = (each for each in self.generations if each != self._last_certifier)
+        self._last_certifier = self.check_votes(certificate, [self._last_certifier, *others])
+        return self._last_certifier
 
     def check_votes(self, certificate: SlotCertificate, generations: Iterable[int]) -> int:
         """Return the first of `generations` that certified a block. Raises `InvalidCertificate`."""

@@ -51,6 +51,10 @@ _YIELDED_TURNS = 4
 #: A call waits this many Δ at most for blocks that should be on their way.
 _PATIENCE_DELTAS = 4
 
+#: While a node catches up, one step applies about so many entries. A slot counts as several.
+_STEP_WORK = 320
+_SLOT_WORK = 4
+
 #: A batch ends after this many periods at the latest, which bounds the work of the next start.
 _BATCH_PERIODS = 60
 
@@ -286,19 +290,24 @@ class LedgerService:
         has_work = True
         while has_work and time.thread_time() < deadline:
             with self.guard_file():
-                has_work = self._advance()
+                has_work = bool(self._advance())
         self._progress.warn_of_gaps()
 
     def _step(self) -> None:
-        self._advance()
+        work, replicas = 0, self.keeper.replicas
+        while work < _STEP_WORK and (effects := self._advance()):
+            applied = [effect for effect in effects if isinstance(effect, SlotApplied)]
+            work += _SLOT_WORK + sum(len(effect.results) for effect in applied)
+            if self.keeper.is_rebuilding or not any(r.has_next_slot for r in replicas.values()):
+                break
         self.events.refuse_forwarded()
         if self._periods and self.keeper.logs.has_news and len(self.keeper.roster.teams) > 1:
             self._plan_announcement()
 
-    def _advance(self) -> bool:
-        """Carry out the keeper's next effects, and tell whether it had any."""
+    def _advance(self) -> Sequence[object]:
+        """Carry out the keeper's next effects, and return them."""
         if not self._repairs.renew():
-            return False
+            return ()
         self.batches.recover()
         self._ports.journal.write()  # a certificate may hold a vote that is not on disk yet
         effects = self.keeper.advance(self._agent if self._periods else None, self._mandate)
@@ -323,7 +332,7 @@ class LedgerService:
                 case _:
                     self._ports.act([effect])
         self.batches.release()
-        return bool(effects)
+        return effects
 
     def _note_rebuild(self, reason: str) -> None:
         if reason:

@@ -23,7 +23,7 @@ from tmesh.node.home import Home
 from tmesh.node.ledger import service
 from tmesh.node.ledger.restore import restore_ledger
 from tmesh.node.storage import records
-from tmesh.payments import MayStillCommit, Refused
+from tmesh.payments import MayStillCommit
 
 FUNDS = 1000
 
@@ -65,9 +65,6 @@ class FleetRun:
                 amount, "credit", payee.key, memo=call_id, id=call_id, timeout=timeout
             )
         except MayStillCommit:
-            return False
-        except Refused as refusal:  # a node without a quorum may not know of its coins
-            assert call_id not in self.told, f"{call_id} was paid, and is refused: {refusal}"
             return False
         if not payer.is_killed:
             assert self.told.setdefault(call_id, receipt).id == receipt.id, f"{call_id} paid twice"
