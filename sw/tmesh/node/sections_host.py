@@ -242,7 +242,7 @@ class SectionsHost(Host):
             "streams": self.streams.describe(),
             "device": self._collapser.name_device(),
             "multicast": sorted(self.directory.agents[station] for station in audience),
-            "multicast_differs": sorted(self._misfits & self._find_reachable()),
+            "multicast_differs": sorted(self._misfits & self.find_reachable()),
         }
 
     def get_cause(self, slot: Slot) -> Undecided | None:
@@ -360,7 +360,7 @@ class SectionsHost(Host):
     def _note_returned(self) -> None:
         """Tell the agent of the members that heartbeats show to be back."""
         self._absences.note_absent(self.agent.count_misses(), self._loop.time())
-        reachable = self._find_reachable()
+        reachable = self.find_reachable()
         self.agent.note_returned(self._absences.find_returned(reachable, self._reach.last_heard))
 
     def _keep_up(self) -> None:

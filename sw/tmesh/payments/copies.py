@@ -216,9 +216,10 @@ class LedgerCopies:
                 # Anybody can copy a nonce, so only a commit that needed the signature counts.
                 if self.key in valid.signers:
                     signed.append((valid.transfer.nonce, valid.id))
-        self.store.add_history(rows)
-        self.store.add_signed(signed)
-        self._note_signed(signed)
+        if rows or signed:
+            self.store.add_history(rows)
+            self.store.add_signed(signed)
+            self._note_signed(signed)
 
     def _note_signed(self, commits: Sequence[tuple[int, bytes]]) -> None:
         """Take note of the nonces and ids of new commits that needed the member's signature."""

@@ -75,7 +75,7 @@ class MergedHistory:
 
     def list_ancestors(self, transfer_id: bytes) -> set[bytes]:
         """Return a transfer's id with those of all its ancestors in this history."""
-        return _find_reachable([transfer_id], self.list_parents)
+        return find_reachable([transfer_id], self.list_parents)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the result as a JSON object, with ids and keys as hexadecimal digits."""
@@ -106,8 +106,8 @@ def merge_certificates(
         progress("transfers", done, len(commits))
     audit.check_receipts(blocks.receipts)
     doubled = audit.find_double_spends()
-    pruned = _find_reachable(audit.false | doubled, audit.children.__getitem__) & commits.keys()
-    unfounded = _find_reachable(audit.orphans, audit.children.__getitem__) - pruned
+    pruned = find_reachable(audit.false | doubled, audit.children.__getitem__) & commits.keys()
+    unfounded = find_reachable(audit.orphans, audit.children.__getitem__) - pruned
     forks, culprits = blocks.find_forks()
     captured: dict[str, str] = {}
     for team, slot, offence in sorted(forks + audit.offences):
@@ -255,7 +255,7 @@ def _list_parents(transfer: Transfer | None) -> list[bytes]:
     return [] if transfer is None else [split_output_id(name)[0] for name in transfer.inputs]
 
 
-def _find_reachable(
+def find_reachable(
     starts: Iterable[bytes], list_next: Callable[[bytes], Iterable[bytes]]
 ) -> set[bytes]:
     reached = set(starts)

@@ -15,6 +15,8 @@ from tmesh.support.errors import InvalidCertificate, NotSupported
 
 NO_LEDGER = "this swarm has no ledger; `tmesh genesis --replaces FILE --ledger` proposes one"
 
+_REMEMBERED_BLOCKS = 1024
+
 
 class SwarmRoster:
     """The ledgers of a swarm whose `geneses` are given, oldest first.
@@ -32,7 +34,8 @@ class SwarmRoster:
         self.version = self.genesis.ledger_version
         #: The indices of the geneses with the ledger, the newest first.
         self.generations = [n for n in reversed(range(len(geneses))) if geneses[n].has_ledger]
-        self._last_certifier = self.generations[0]
+        #: The generations of the last verified blocks, by their signatures.
+        self._certifiers: dict[bytes, int] = {}
         #: Owners' signatures cover this id, so they outlast a change of members.
         self.swarm_id = geneses[0].id
         #: The present members of each ledger, by prefix. Prefixes never change.
@@ -72,9 +75,13 @@ class SwarmRoster:
         since any one of its members could have had a ledger's slot decided.
         """
         # Blocks come in their order, so the last one's generation mostly fits.
-        others = (each for each in self.generations if each != self._last_certifier)
-        self._last_certifier = self.check_votes(certificate, [self._last_certifier, *others])
-        return self._last_certifier
+        last = next(reversed(self._certifiers.values()), self.generations[0])
+        others = (each for each in self.generations if each != last)
+        generation = self.check_votes(certificate, [last, *others])
+        if len(self._certifiers) >= _REMEMBERED_BLOCKS:
+            self._certifiers.clear()
+        self._certifiers[certificate.signatures] = generation
+        return generation
 
     def check_votes(self, certificate: SlotCertificate, generations: Iterable[int]) -> int:
         """Return the first of `generations` that certified a block. Raises `InvalidCertificate`."""
@@ -102,8 +109,10 @@ class SwarmRoster:
         return [named] if named in self.generations and self._is_named(named) else []
 
     def _find_certifier(self, certificate: SlotCertificate) -> int:
-        is_only = len(self.generations) == 1
-        return self.generations[0] if is_only else self.find_generation(certificate)
+        if len(self.generations) == 1:
+            return self.generations[0]
+        known = self._certifiers.get(certificate.signatures)
+        return self.find_generation(certificate) if known is None else known
 
     def _is_named(self, generation: int) -> bool:
         return VERSIONS[self.geneses[generation].ledger_version].names_generations

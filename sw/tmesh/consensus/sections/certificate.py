@@ -11,7 +11,7 @@ from tmesh.consensus.finality import Act, ValueCertificate
 from tmesh.consensus.finality.certificate import read_value, split
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Genesis
-from tmesh.consensus.sections.items import Form, Item, Topic, build_vote_bytes, verify_item
+from tmesh.consensus.sections.items import Form, Item, Topic, build_vote_bytes
 from tmesh.consensus.wire.bitmasks import BYTES, bitmap, packed, unpacked
 from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, octets, shown
@@ -166,14 +166,13 @@ class SlotCertificate:
             raise InvalidCertificate("certificate: a signer is none of the slot's deciders")
         if count < deciders.quorum:
             raise InvalidCertificate(f"certificate: {count} signatures, not {deciders.quorum}")
+        message = build_vote_bytes(self.slot, self.topic, self.verdict.digest)
         if self.is_aggregate or genesis.keys.votes is not None:
-            keys, digest = genesis.keys.votes, self.verdict.digest
-            message = build_vote_bytes(self.slot, self.topic, digest)
+            keys = genesis.keys.votes
             if keys is None or not keys.verify(self.signers, message, self.signatures):
                 raise InvalidCertificate("certificate: its aggregate is not that of its signers")
             return
-        try:
-            for vote in self.votes:
-                verify_item(genesis.keys, self.slot, vote)
-        except InvalidInput as error:
-            raise InvalidCertificate(str(error)) from None
+        for author, signature in split(self.signers, self.signatures).items():
+            if not genesis.keys.verify(author, message, signature):
+                vote = self.topic.form.name.lower()
+                raise InvalidCertificate(f"{vote}: agent {author} did not sign it")

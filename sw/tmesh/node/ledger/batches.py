@@ -4,7 +4,6 @@ The journal is synced before each vote anyway. So it also takes the wallet's new
 certificates of the node's slots, and keeps them until the file has them on disk.
 """
 
-import contextlib
 from collections.abc import Sequence
 
 from tmesh.consensus.genesis import Genesis
@@ -22,7 +21,7 @@ from tmesh.node.storage.ledger_records import (
 )
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.roster import find_team
-from tmesh.payments.store import DamagedState, SlotCounts
+from tmesh.payments.store import SlotCounts
 
 
 def read_journals(home: Home, geneses: Sequence[Genesis]) -> LedgerRecords:
@@ -71,8 +70,7 @@ class Batches:
             self._keeper.expect_slots(team, self._found.committed.get(team, 0))
             counts = self._file.counts.get(team, SlotCounts())
             if (finished := self._found.counts.get(team, 0)) > counts.reached:
-                with contextlib.suppress(DamagedState):  # the renewal will write them
-                    self._file.write_counts(team, counts._replace(reached=finished))
+                self._file.write_counts(team, counts._replace(reached=finished))
 
     def recover(self) -> None:
         """Take up the batch that the last run has left in the journal, unless that is done."""

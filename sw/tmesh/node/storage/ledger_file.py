@@ -28,7 +28,7 @@ _RECENT_OUTPUTS = 4096
 #: the file once for several blocks.
 _LOG_PAGES = 8192
 
-#: The rows of a node's batch: those of about 800 lone payments, or of four full blocks.
+#: The rows of a node's batch: those of about a thousand lone payments, or of four full blocks.
 BATCH_ROWS = 8192
 
 #: A batch must fit SQLite's cache, or its pages are written more than once.
@@ -75,6 +75,8 @@ class LedgerFile(WalletTables):
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
         self._recent = OrderedDict[bytes, Output]()
+        self._last_rows: dict[tuple[TableSchema, object], Row] = {}
+        self._last_checksums: dict[LogId, bytes] = {}
         with self._translate_errors(), contextlib.ExitStack() as stack:
             stack.callback(self.close)
             ((version,),) = self._query("PRAGMA user_version")
@@ -93,8 +95,13 @@ class LedgerFile(WalletTables):
 
     def write_counts(self, team: str, counts: SlotCounts) -> None:
         """Store a team's counts of slots."""
-        self.counts[team] = counts  # a renewal takes them from here
-        self._write_rows(schema.COUNTS, [(team, *counts)], "REPLACE")
+        self.counts[team] = counts
+        self._replace_later(schema.COUNTS, (team, *counts))
+
+    def _replace_later(self, table: TableSchema, row: Row) -> None:
+        """Write a row that each block changes only once, at the commit."""
+        self._last_rows[table, row[0]] = row
+        self._has_written = True
 
     def write_call(self, call_id: str, call: StoredCall | None) -> None:
         super().write_call(call_id, call)
@@ -122,6 +129,9 @@ class LedgerFile(WalletTables):
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""
         if self.damage is None:
+            for (table, _), row in self._last_rows.items():
+                self._write_rows(table, [row], "REPLACE")
+            self._last_rows.clear()
             super().commit()
             self._batch_end = self._connection.total_changes + self._batch_rows
 
@@ -133,6 +143,7 @@ class LedgerFile(WalletTables):
 
     def detach_log(self) -> None:
         """Commit, and leave one file that needs no `-wal` beside it. Only `close` may follow."""
+        self.commit()
         self._write("COMMIT")
         self._write("PRAGMA journal_mode = DELETE")
 
@@ -176,6 +187,8 @@ class LedgerFile(WalletTables):
 
     def read_checksum(self, log: LogId, length: int) -> bytes:
         """Return the checksum of a log's first `length` items."""
+        if length == self.lengths[log] and log in self._last_checksums:
+            return self._last_checksums[log]
         # A damaged one only costs some fetching, until the scrub finds it.
         query = "SELECT CAST(checksum AS BLOB) FROM items WHERE log = ? AND position = ?"
         for (checksum,) in self._query(query, self._log_ids[log], length - 1):
@@ -199,7 +212,8 @@ class LedgerFile(WalletTables):
         else:  # neighbours remember how far they have read a log, so its order must last
             self._batch_end = 0
         self._write_rows(schema.ITEMS, [(log_id, position, key, checksum, item)])
-        self._write_rows(schema.LOGS, [(log_id, *log, position + 1, slots)], "REPLACE")
+        self._replace_later(schema.LOGS, (log_id, *log, position + 1, slots))
+        self._last_checksums[log] = checksum
         self._log_ids[log] = log_id
         self.lengths[log] = position + 1
         if log.has_blocks:
@@ -262,7 +276,8 @@ class LedgerFile(WalletTables):
     def set_items_aside(self, reason: str) -> None:
         """Turn all items into spares, and delete all that was derived from them."""
         self.damage = reason
-        for cache in (self.lengths, self._log_ids, self._certified, self._recent):
+        caches = self.lengths, self._log_ids, self._certified, self._recent, self._rankings
+        for cache in (*caches, self._last_rows, self._last_checksums):
             cache.clear()
         if not self._renews_later:
             self.renew()
@@ -291,7 +306,7 @@ class LedgerFile(WalletTables):
             old.execute("BEGIN")
         self.last_owner = self.owner
         self._has_checksums = self._is_scrubbed = True
-        self._has_written = False
+        self._has_written = bool(self._last_rows)
         self._failure = None
 
     def _copy_into(self, new: "LedgerFile") -> None:
@@ -491,8 +506,13 @@ class _TeamTables:
         file._write_rows(schema.IMPORTS, [(output_id, team) for output_id in changes.imported])
         file._write("DELETE FROM outputs WHERE id = ?", list(zip(changes.spent)))
         file._write_rows(schema.OUTPUTS, [(coin.id, *coin.output) for coin in changes.made])
-        file.drop_coins(team, [*changes.spent, *changes.imported])
-        file.add_coins(coin for coin in changes.made if coin.output.owner == file.owner)
+        # The wallet has no other key's output of this team's own making.
+        recent = ((name, file._recent.get(name)) for name in changes.spent)
+        own = [name for name, output in recent if output is None or output.owner == file.owner]
+        if own or changes.imported:
+            file.drop_coins(team, [*own, *changes.imported])
+        if made := [coin for coin in changes.made if coin.output.owner == file.owner]:
+            file.add_coins(made)
         for output_id in changes.spent:
             file._recent.pop(output_id, None)
         file._recent.update(changes.made)

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.node.storage.checked_tables import CheckedTables, Row, compute_checksum
+from tmesh.node.storage.checked_tables import CheckedTables, Row
 from tmesh.node.storage.ledger_schema import (
     CALLS,
     HISTORY,
@@ -110,11 +110,12 @@ class WalletTables(CheckedTables):
 
     def find_coin(self, output_id: bytes) -> Output | None:
         """Return an output of the wallet, if it is there."""
-        row = self._find_row(WALLET, "id = ?", output_id)
+        row = self._find_by_key(WALLET, output_id)
         return None if row is None else _read_coin(row).output
 
     def list_issuers(self, asset: str) -> list[bytes]:
         """List up to two issuers of the owner's coins with an asset's name."""
+        self._check_neighbours(HOLDINGS, asset)
         first = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer LIMIT 1", asset)
         last = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer DESC LIMIT 1", asset)
         return sorted({row[1] for row in (first, last) if row is not None})
@@ -131,6 +132,8 @@ class WalletTables(CheckedTables):
         condition = " AND ".join(f"{column} = ?" for column in wanted) or "1"
         if owner is not None and owner != self.owner:
             return sum_coins(self._stream_coins(owner, condition, *wanted.values()))
+        if asset is not None:
+            self._check_neighbours(HOLDINGS, *wanted.values())
         rows = self._list_rows(HOLDINGS, condition, *wanted.values())
         return sorted(Holding(key, name, team, int(total)) for name, key, team, total in rows)
 
@@ -183,7 +186,7 @@ class WalletTables(CheckedTables):
 
     def find_usual_issuer(self, asset: str) -> bytes | None:
         """Return the issuer that a bare name meant in the last payment by that name, if any."""
-        row = self._find_row(NAMES, "asset = ?", asset)
+        row = self._find_by_key(NAMES, asset)
         return None if row is None else row[1]
 
     def write_usual_issuer(self, asset: str, issuer: bytes | None) -> None:
@@ -195,7 +198,7 @@ class WalletTables(CheckedTables):
 
     def find_signed(self, nonce: int) -> bytes | None:
         """Return the id of the first commit with a nonce that needed the owner's signature."""
-        row = self._find_row(SIGNED, "nonce = ?", nonce.to_bytes(NONCE_BYTES))
+        row = self._find_by_key(SIGNED, nonce.to_bytes(NONCE_BYTES))
         return None if row is None else row[1]
 
     def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
@@ -233,17 +236,6 @@ class WalletTables(CheckedTables):
         if after.rows and not (rows and rows.pop(0)[:2] == after):
             return None
         return list(map(_read_history_row, rows))
-
-    def _cut_history(self) -> None:
-        """Delete the history from its first damaged or missing row on."""
-        self._write("REINDEX history")
-        intact = 0
-        for *fields, checksum in self._query("SELECT * FROM history ORDER BY position"):
-            if fields[0] == intact + 1 and compute_checksum(fields) == checksum:
-                intact += 1
-            elif fields[0] > intact:
-                break
-        self._write("DELETE FROM history WHERE position NOT BETWEEN 1 AND ?", [(intact,)])
 
 
 def _read_coin(row: Row) -> Coin:
