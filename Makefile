@@ -38,7 +38,7 @@ mission: $(VENV)/.run ## the application: eight drones keep track, and two of th
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
 test: setup ## the blocks under cocotb, the golden model, the protocol, teams and exports (5 min)
-	$(PYTEST) -m commission
+	$(PYTEST) -m essential
 
 sim: setup ## the cocotb benches of the core (5 min); ALL=1 adds further sizes and the robots' units (25 min), ONLY=tensor-mac picks a block, WAVES=1 writes waveforms
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--core)) $(ARGS)
@@ -120,7 +120,7 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
 
 slow: setup ## all other tests that CI runs: further cases, nodes, poses, releases and the lab
-	$(PYTEST) -m "not commission and not long"
+	$(PYTEST) -m "not essential and not long"
 
 synthesis: setup fpga ## synthesise ulx3s-25f-tensor and ulx3s-25f-trail without routing, and check that they fit
 	$(RUN) $(BIN)/python -m pytest -q -rP tests/hw/synthesis/test_trail_board.py

@@ -13,7 +13,7 @@ import pytest
 import typer
 from hypothesis import HealthCheck, given, settings, strategies
 
-from tests.tiers import holds_commission, list_tiers
+from tests.tiers import holds_essential, list_tiers
 from tmesh.support.garbage import COLLECT_AFTER
 
 # Examples are the same in each run, except in `make fuzz`, and a busy machine fails no test.
@@ -75,8 +75,8 @@ def placer(pdk: None) -> None:
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Spare `make test` the imports of what it leaves out. None leaves the decision to pytest."""
-    is_make_test = config.option.markexpr == "commission"
-    return (is_make_test and not holds_commission(collection_path)) or None
+    is_make_test = config.option.markexpr == "essential"
+    return (is_make_test and not holds_essential(collection_path)) or None
 
 
 def pytest_collection_finish() -> None:

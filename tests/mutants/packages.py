@@ -106,6 +106,7 @@ PACKAGES = {
     "kernels": Package(
         "tmesh/fusion/*",
         (
+            "tests/sw/fusion/graphs",
             "tests/sw/fusion/sheaf",
             "extras/robots/tests/poses/maps",
             "tests/sw/fusion/test_same_bits.py",

@@ -12,9 +12,9 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import states
 from tmesh.fusion.counting import FusionCore
+from tmesh.fusion.graphs.graph import Graph
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled_when_hot
 
@@ -29,7 +29,7 @@ _SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
 def average_rotations(
     links: Links, rotations: FloatArray, core: FusionCore, trace: Trace | None
 ) -> FloatArray:
-    """Refine `rotations` by gossip along `links`. With a `trace`, append the entropy's course."""
+    """Refine `rotations` by gossip along `links`. With a `trace`, append each entropy to it."""
     if not len(links):
         return rotations
     graph = Graph(links.agents, links.ends.T)

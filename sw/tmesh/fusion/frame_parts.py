@@ -13,10 +13,10 @@ from tmesh.fusion.density.refinement.joints import fit_parts
 from tmesh.fusion.density.refinement.trusted import TrustedLinks
 from tmesh.fusion.density.review.paths import label_solid_sets
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.fusion.repeats import RowClusters, orient_rows, sort_pairs
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support.compiled import compiled_when_hot
 
 

@@ -11,9 +11,9 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.graphs.walks import sort_keys
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, measure_chord
-from tmesh.fusion.sheaf.walks import sort_keys
 from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: Without half of the votes, a winner needs over this multiple of the next cluster's.

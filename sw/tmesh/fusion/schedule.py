@@ -11,7 +11,7 @@ import numpy as np
 
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, quaternions, round_shift, series
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.graphs.graph import Graph
 
 #: Sweeps for each link of the diameter, before the division by the agents' degree.
 SWEEPS_PER_HOP = 32

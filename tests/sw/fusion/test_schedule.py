@@ -4,8 +4,8 @@ import networkx as nx
 import numpy as np
 import pytest
 
+from tmesh.fusion.graphs.graph import Graph
 from tmesh.fusion.schedule import plan_couplings
-from tmesh.fusion.sheaf.graph import Graph
 
 
 def test_the_couplings_of_a_ring_fall_geometrically_from_its_diameter() -> None:

@@ -20,7 +20,7 @@ from tmesh_robots.poses.trails.frontend.odometry import (
 )
 
 
-class Course(NamedTuple):
+class Track(NamedTuple):
     """A robot's odometry as its `Trail` takes it: flat if the log is, and at the true scale."""
 
     times: FloatArray  #: they differ even in whole microseconds
@@ -43,23 +43,23 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     owner = "" if frame is None else quote_cell(log.names[frame])
     where = f"odometry frame of {owner}" if owner else "shared frame"
     texts, notes, lacking, stale = {}, [f"the trajectories are in the {where}"], [], []
-    courses = list_courses(log)
-    jumps = [] if frame is None else courses[frame].times[courses[frame].cuts].tolist()
+    tracks = list_tracks(log)
+    jumps = [] if frame is None else tracks[frame].times[tracks[frame].cuts].tolist()
     if jumps:
         notes.append(f"that frame jumps at {jumps[0]:.15g} s; --frame picks another")
-    for agent, course in enumerate(courses):
+    for agent, track in enumerate(tracks):
         name, lines = log.names[agent], list[str]()
         fixes = {
             t: value.corrections[agent] for t, value in maps if value and agent in value.corrections
         }
         # A blend across a jump of the frame would lie in neither frame.
-        cuts = np.union1d(course.cuts, course.times.searchsorted(jumps))
-        for times, poses, fixed in correct_odometry(course._replace(cuts=cuts), fixes):
+        cuts = np.union1d(track.cuts, track.times.searchsorted(jumps))
+        for times, poses, fixed in correct_odometry(track._replace(cuts=cuts), fixes):
             lines += _format_lines(times, poses)
             driven = np.diff(times, prepend=times[0]).clip(max=MAX_GAP * log.step).cumsum()
             if np.diff(driven[[0, *fixed, -1]]).max() > 2 * KEPT_KEYFRAMES * log.step:
                 stale.append(name)
-        lacking += [name] * (len(lines) < len(course.times))
+        lacking += [name] * (len(lines) < len(track.times))
         texts[name] = "".join(lines)
     if lacking:
         notes.append(
@@ -71,26 +71,26 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     return texts, notes
 
 
-def list_courses(log: TrailLog) -> list[Course]:
-    """Return the course of each robot. Of several poses at one time, the last counts."""
-    courses = []
+def list_tracks(log: TrailLog) -> list[Track]:
+    """Return the track of each robot. Of several poses at one time, the last counts."""
+    tracks = []
     for stamps, raw in log.collect_odometry():
         firsts = np.unique(np.round(stamps * 1e6), return_index=True)[1]
         lasts = np.append(firsts[1:], len(stamps)) - 1
         times, points = stamps[firsts], raw.translation[lasts] * [1, 1, not log.flat]
         scaled = points / (log.drift.known_scale if log.drift else 1)
         poses = RigidTransform.from_components(scaled, raw.rotation[lasts])
-        courses.append(Course(times, poses, points - scaled, _find_jumps(times, poses, log.step)))
-    return courses
+        tracks.append(Track(times, poses, points - scaled, _find_jumps(times, poses, log.step)))
+    return tracks
 
 
-def correct_odometry(course: Course, fixes: Mapping[float, RigidTransform]) -> Iterator[Stretch]:
+def correct_odometry(track: Track, fixes: Mapping[float, RigidTransform]) -> Iterator[Stretch]:
     """Yield each stretch that has a correction in `fixes`, whose keys are the ascending ticks.
 
     A tick publishes the newest pose, which thus gets exactly that tick's correction. If several
     ticks publish one pose, the first counts.
     """
-    times, poses, excess, cuts = course
+    times, poses, excess, cuts = track
     newest = times.searchsorted([*fixes], "right") - 1
     by_pose = dict(zip(newest[::-1].tolist(), reversed([*fixes.values()]), strict=True))
     newest = np.unique(newest)

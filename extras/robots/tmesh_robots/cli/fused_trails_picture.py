@@ -27,7 +27,7 @@ from tmesh.cli.report.symbols import (
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
 from tmesh.support.text import escape_controls
-from tmesh_robots.cli.corrected_odometry import correct_odometry, list_courses
+from tmesh_robots.cli.corrected_odometry import correct_odometry, list_tracks
 from tmesh_robots.cli.fused_trails import FusedTick
 from tmesh_robots.cli.levels import name_threat
 from tmesh_robots.poses.trails.frontend.odometry import KEPT_KEYFRAMES
@@ -149,10 +149,10 @@ def _draw_paths(
     axes.set_xlabel(f"x in the {escape_controls(where)}, m")
     axes.plot([], [], color=GREY, linewidth=1.1, label="trail")
     corrections = _chain_corrections([tick for tick in mapped if tick.time <= last.time], value)
-    for agent, course in enumerate(list_courses(log)):
+    for agent, track in enumerate(list_tracks(log)):
         fixes = {time: known[agent] for time, known in corrections.items() if agent in known}
         has_pose = np.array([False, *(tick.time in fixes for tick in ticks)])
-        for times, poses, _ in correct_odometry(course, fixes):
+        for times, poses, _ in correct_odometry(track, fixes):
             solid = has_pose[np.searchsorted([tick.time for tick in ticks], times, "right")]
             points = poses.translation
             lines.append(_Line(agent, times, points, np.where(solid[:, None], points, np.nan)))

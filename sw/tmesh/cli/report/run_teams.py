@@ -52,7 +52,7 @@ def _fill_lines(lines: Iterator[str]) -> str:
 
 
 def _tell_round(result: TeamResult) -> Iterator[str]:
-    """Yield the course of the round in sentences."""
+    """Describe the round in sentences."""
     agents = format_count(len(result.positions), "agent")
     liars = f" {len(result.liars):,} of the agents lied." * bool(result.liars)
     yield f"{agents} formed {describe_cover(result.genesis.teams)}.{liars}"

@@ -39,7 +39,7 @@ def draw_witnesses(story: TransactionStory, number: int, axes: Axes) -> None:
     places = np.column_stack([np.sin(angles), np.cos(angles)])
     axes.set_title("The witnesses")
     if number:
-        groups = story.course.groups[number - 1]
+        groups = story.rounds.groups[number - 1]
         kept_places = places[story.kept]
         for group, colour in zip(groups[:_MAX_GROUPS], _GROUP_COLOURS, strict=False):
             corners = kept_places[np.unique(group % len(kept_places))]  # a copy lies on its source
@@ -57,7 +57,7 @@ def draw_witnesses(story: TransactionStory, number: int, axes: Axes) -> None:
 
 def draw_beliefs(story: TransactionStory, number: int, axes: Axes) -> None:
     """Plot the signed beliefs, and the kept ones up to the round `number`."""
-    for agent, beliefs in zip(story.witnesses[story.kept], story.course.beliefs.T, strict=True):
+    for agent, beliefs in zip(story.witnesses[story.kept], story.rounds.beliefs.T, strict=True):
         colour = ORANGE if story.result.byzantine[agent] else BLUE
         axes.plot(beliefs[: number + 1], color=colour, linewidth=0.9)
     _mark_witnesses(story, np.column_stack([np.zeros_like(story.beliefs), story.beliefs]), axes)
@@ -68,7 +68,7 @@ def draw_beliefs(story: TransactionStory, number: int, axes: Axes) -> None:
 
 def draw_entropy(story: TransactionStory, number: int, axes: Axes) -> None:
     """Plot the mixture's entropy up to the round `number`."""
-    entropies = story.course.entropies[: number + 1]
+    entropies = story.rounds.entropies[: number + 1]
     axes.plot(entropies, "o-", color=BLUE, markersize=3)
     axes.axhline(ENTROPY_LIMIT, color=GREY, linestyle=":")
     axes.text(0, 1.15 * ENTROPY_LIMIT, f"ε = {ENTROPY_LIMIT}", color=GREY)

@@ -10,7 +10,7 @@ import dataclasses
 import functools
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.graphs.graph import Graph
 
 
 @dataclasses.dataclass(frozen=True)

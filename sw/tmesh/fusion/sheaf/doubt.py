@@ -3,9 +3,9 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.graphs.walks import Forest
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.search import hash_numbers
-from tmesh.fusion.sheaf.walks import Forest
 from tmesh.support.compiled import compiled_when_hot
 
 

@@ -8,10 +8,10 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import repeat_number, to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
 from tmesh.fusion.sheaf.recipe import RECIPE
-from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support.compiled import compiled_when_hot
 
 

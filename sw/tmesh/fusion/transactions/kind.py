@@ -11,7 +11,7 @@ from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader, encode_label, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.transactions.causes import Undecided
-from tmesh.fusion.transactions.course import replay_rounds
+from tmesh.fusion.transactions.replay import replay_rounds
 from tmesh.fusion.transactions.stages import ENTROPY_LIMIT, UNDECIDED, VERDICTS, Verdict, run_batch
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -25,7 +25,7 @@ from tmesh.node.ledger.freshness import Freshness, Surroundings
 from tmesh.node.ledger.judge import JudgeCallback, JudgeRunner
 from tmesh.node.ledger.progress import ProgressLog
 from tmesh.node.ledger.repairs import Repairs
-from tmesh.node.ledger.tally import MemberTally
+from tmesh.node.ledger.usage import MemberUsage
 from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile
 from tmesh.node.storage.records import Records
 from tmesh.payments.keeper import Keeper
@@ -130,7 +130,7 @@ class LedgerService:
         self._is_step_planned = False
         self._is_announcing = False
         self._verdicts = Counter[str]()
-        self._tallies = defaultdict[str, MemberTally](MemberTally)
+        self._usage = defaultdict[str, MemberUsage](MemberUsage)
         #: The reports that the agent held in each final slot, until that is applied.
         self._reports: dict[Slot, Mapping[int, bytes]] = {}
         ports.stopped.add_done_callback(lambda _: self._cancel_judging())
@@ -221,7 +221,7 @@ class LedgerService:
                 "queue": len(replica.queue),
                 "agenda": len(replica.state.waiting),
                 "halted": replica.halted,
-                "members": self._tallies[team].describe(bits(keeper.roster.teams[team].members)),
+                "members": self._usage[team].describe(bits(keeper.roster.teams[team].members)),
             }
             for team, replica in keeper.replicas.items()
         }
@@ -349,7 +349,7 @@ class LedgerService:
         if not state.voids and state.slot.number == slot.number + 1:
             readings = dict(zip(reports, keeper.read_reports(reports), strict=True))
             listed, find_signer = state.agenda.entries, keeper.forwarder.find_signer
-            self._tallies[team].count_block(results, listed, readings, find_signer)
+            self._usage[team].count_block(results, listed, readings, find_signer)
 
     def _collect_beliefs(self, wanted: BeliefsWanted) -> None:
         async def ask(judge: JudgeRunner) -> None:

@@ -24,7 +24,7 @@ from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
 from tmesh.core.tensor.tuned import triangles
 from tmesh.fusion.counting import FusionCore
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.graphs.graph import Graph
 from tmesh_lab.experiments import meshes
 from tmesh_robots.geometry.golden.compose import compose
 from tmesh_sim import operands

@@ -7,7 +7,7 @@ import pytest
 
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.link_order import order_links, order_pairs
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.graphs.graph import Graph
 
 #: Cycles until the engine has finished a link.
 PIPELINE = 29

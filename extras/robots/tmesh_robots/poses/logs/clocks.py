@@ -28,7 +28,7 @@ _WINDOW = 5
 _Samples = Sequence[tuple[int, int]]
 
 
-class _Course(NamedTuple):
+class _Curve(NamedTuple):
     """The stamp of a clock at each time of receipt."""
 
     received: FloatArray
@@ -93,31 +93,31 @@ class LogClock:
         return (stamp + 500) // 1000
 
 
-def _follow_simulator(sources: Collection[_Samples]) -> _Course | None:
+def _follow_simulator(sources: Collection[_Samples]) -> _Curve | None:
     """Return the clock of all sources, if they lag alike at the same time and it never jumps."""
     merged, *others = sorted(sources, key=len, reverse=True)
-    course = _trace_course(merged)
+    curve = _trace_curve(merged)
     for samples in others:
         start, end = merged[0][0], merged[-1][0]
         within = [each for each in samples if start <= each[0] <= end] or samples
         for probes in within[:_WINDOW], within[-_WINDOW:]:
-            offset = statistics.median(stamp - course.find_stamp(at) for at, stamp in probes)
+            offset = statistics.median(stamp - curve.find_stamp(at) for at, stamp in probes)
             if abs(offset) > MAX_LAG_SPREAD:
                 return None
         if outside := [each for each in samples if not start <= each[0] <= end]:
-            course = _trace_course(merged := sorted([*merged, *outside]))
-    pace, (waits, advances) = course.measure_pace(), map(np.diff, course)
-    fastest = max(course.measure_pace(0.75), 1) ** 2  # a fast simulator's pace varies widely
+            curve = _trace_curve(merged := sorted([*merged, *outside]))
+    pace, (waits, advances) = curve.measure_pace(), map(np.diff, curve)
+    fastest = max(curve.measure_pace(0.75), 1) ** 2  # a fast simulator's pace varies widely
     if (advances < -_MAX_JITTER).any() or (advances > fastest * waits + MAX_LAG_SPREAD).any():
         return None
     # One source that starts on the recorder's clock, and keeps its pace, was merely delayed.
     is_delay = not others and abs(_find_lags(merged)[0]) <= MAX_LAG_SPREAD and abs(pace - 1) < 0.05
-    return None if is_delay else course
+    return None if is_delay else curve
 
 
-def _trace_course(samples: _Samples) -> _Course:
+def _trace_curve(samples: _Samples) -> _Curve:
     received, stamps = np.array(samples, float).T.copy()
-    return _Course(received, received - median_filter(received - stamps, _WINDOW, mode="nearest"))
+    return _Curve(received, received - median_filter(received - stamps, _WINDOW, mode="nearest"))
 
 
 def _find_lags(samples: _Samples) -> tuple[int, int]:

@@ -50,8 +50,8 @@ def build_map(testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diag
     if not layout.placed.any():
         return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
-    trusted, course = links.select(finding.kept), trace if testimony.traced else None
-    rotations = average_rotations(trusted, finding.poses.rotations, core, course)
+    trusted, kept_trace = links.select(finding.kept), trace if testimony.traced else None
+    rotations = average_rotations(trusted, finding.poses.rotations, core, kept_trace)
 
     layout.solve_positions(trusted, Poses(rotations, finding.poses.positions))
     layout.find_vertical(faults)

@@ -7,8 +7,8 @@ others. It still places its author or its target, but pulls on nobody else.
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.fusion.sheaf.recipe import RECIPE
-from tmesh.fusion.sheaf.walks import Adjacency
 
 
 def mark_shared(targets: IntArray, counted: BoolArray, authors: int) -> BoolArray:

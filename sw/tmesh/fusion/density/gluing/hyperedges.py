@@ -12,7 +12,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import find_best_weights
-from tmesh.fusion.sheaf.walks import Adjacency, sort_keys
+from tmesh.fusion.graphs.walks import Adjacency, sort_keys
 from tmesh.support.compiled import compiled_when_hot
 
 

@@ -13,8 +13,8 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import find_dominant_rotations
 from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.graphs.walks import sort_keys
 from tmesh.fusion.sheaf.motions import add_projector, get_rotation, measure_chord
-from tmesh.fusion.sheaf.walks import sort_keys
 from tmesh.support.compiled import compiled_when_hot
 
 

@@ -104,7 +104,7 @@ class LoopGossip:
         rough = noise + THRESHOLDS.unchecked_contradiction * unchecked
         strides = (_choose_stride(each, links.agents, sweeps) for each in (rough, noise))
         self._programs = plan_programs(sweeps, limit, self._scale, last, *strides)
-        #: After `find_frames`, the course of its gossip; none unless it was `traced`.
+        #: After `find_frames`, the trace of its gossip; none unless it was `traced`.
         self.moments: list[Moment] = []
 
     def find_frames(self, traced: bool) -> FrameEstimate:

@@ -23,6 +23,7 @@ from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_vectors
 from tmesh.fusion.density.gossip.sweeps import colour_links, round_weights
 from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.graphs.walks import sort_keys
 from tmesh.fusion.sheaf.motions import (
     Parts,
     add,
@@ -35,7 +36,6 @@ from tmesh.fusion.sheaf.motions import (
     put_vector,
     subtract,
 )
-from tmesh.fusion.sheaf.walks import sort_keys
 from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: This many links sweep together. They fit `ecpix5-tensor`, and a processor's cache.

@@ -16,12 +16,12 @@ from tmesh.fusion.density.gluing.hyperedges import form_hyperedges
 from tmesh.fusion.density.gluing.modes import find_modes
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import sum_weights
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import label_cycles
 from tmesh.fusion.sheaf.joining import join_groups
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import hash_numbers
-from tmesh.fusion.sheaf.walks import Adjacency
 
 
 class _Moves(NamedTuple):

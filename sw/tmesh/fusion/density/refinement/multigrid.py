@@ -23,10 +23,10 @@ from tmesh.fusion.density.gluing.hyperedges import Hyperedges, form_hyperedges
 from tmesh.fusion.density.gossip.smoother import GossipSmoother, apply_corrections, subtract_ends
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import share_weights, sum_weights
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import add, dot, get_vector, put_vector, scale, subtract
-from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support.compiled import compiled_when_hot, inlined
 
 

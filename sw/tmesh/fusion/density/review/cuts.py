@@ -22,7 +22,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import IntArray
-from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: The cost of an agent or a link that is never blamed.

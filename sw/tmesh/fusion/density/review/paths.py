@@ -24,7 +24,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
-from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.fusion.graphs.walks import Adjacency
 from tmesh.support.compiled import compiled_when_hot, inlined, subroutine
 
 

@@ -67,7 +67,7 @@ class _Breaks(NamedTuple):
         return self._replace(bridged=(self.bridged[0] + position, self.bridged[1] + yaw))
 
 
-class _Course(NamedTuple):
+class _State(NamedTuple):
     """The state of the trail once the odometry up to `time` is read."""
 
     time: float
@@ -78,7 +78,7 @@ class _Course(NamedTuple):
     roughness: Roughness = Roughness()
 
 
-_UNREAD = _Course(-math.inf, _Breaks(-math.inf, -math.inf))
+_UNREAD = _State(-math.inf, _Breaks(-math.inf, -math.inf))
 
 
 class Odometry:
@@ -90,7 +90,7 @@ class Odometry:
     def __init__(self, step: float, history: int) -> None:
         self._step, self._history = step, history
         self._samples: list[Sample] = []  # ascending
-        self._courses = [_UNREAD]  # ascending; a late sample undoes those that it affects
+        self._states = [_UNREAD]  # ascending; a late sample undoes those that it affects
         self._latest = _UNREAD  # the last of them, or one between two keyframes
         self._floor = -math.inf
         self._lookahead = _JUMP_SECONDS / max(step, 1)
@@ -136,21 +136,21 @@ class Odometry:
         if changed - self._lookahead <= self._surprise:
             index = bisect.bisect_left(samples, (changed - self._lookahead,))
             changed = samples[index - 1].time if index else -math.inf
-        while len(self._courses) > 1 and self._courses[-1].time > changed:
-            self._courses.pop()
+        while len(self._states) > 1 and self._states[-1].time > changed:
+            self._states.pop()
         if self._latest.time > changed:
-            self._latest = self._courses[-1]
+            self._latest = self._states[-1]
         if len(samples) > self._limit:
             self._forget()
         return changed
 
     def list_keyframes(self) -> tuple[list[Keyframe], float]:
         """Return the kept keyframes with the newest pose, and the time of the trail's start."""
-        course, newest = self._read(), self._samples[-1]
-        keyframes = list(course.keyframes)
+        state, newest = self._read(), self._samples[-1]
+        keyframes = list(state.keyframes)
         if keyframes and (newest.time - keyframes[-1].time) * self._step < 0.001:
-            return keyframes, course.breaks.start  # a report's times are whole milliseconds
-        return [*keyframes, _follow(course, newest.time, newest.pose)], course.breaks.start
+            return keyframes, state.breaks.start  # a report's times are whole milliseconds
+        return [*keyframes, _follow(state, newest.time, newest.pose)], state.breaks.start
 
     def find_pose(self, time: float, start: float) -> Pose | None:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
@@ -182,37 +182,37 @@ class Odometry:
         if second - tick < 0.5:
             del self._samples[index - (abs(second - tick) < abs(first - tick))]
 
-    def _read(self) -> _Course:
+    def _read(self) -> _State:
         """Follow the samples that are new, and return the state after the last one."""
-        samples, course = self._samples, self._latest
-        if not samples or samples[-1].time <= course.time:
-            return course
-        for index in range(bisect.bisect_left(samples, (course.time,)), len(samples)):
+        samples, state = self._samples, self._latest
+        if not samples or samples[-1].time <= state.time:
+            return state
+        for index in range(bisect.bisect_left(samples, (state.time,)), len(samples)):
             time, raw, pose = samples[index]
-            if time <= course.time:
+            if time <= state.time:
                 continue
-            course = (index and self._continue(course, index)) or _Course(time, _Breaks(time, time))
-            if (frame := course.breaks.frame) or pose is not raw:
+            state = (index and self._continue(state, index)) or _State(time, _Breaks(time, time))
+            if (frame := state.breaks.frame) or pose is not raw:
                 pose = jumps.move_pose(frame, raw) if frame else raw
                 if max(map(abs, pose)) > MAX_POINT / MILLI:
-                    course, pose = _Course(time, _Breaks(time, time)), raw
+                    state, pose = _State(time, _Breaks(time, time)), raw
                 samples[index] = Sample(time, raw, pose)
             before, after = samples[index - 1], samples[index]
-            if course.breaks.start == time:
+            if state.breaks.start == time:
                 before, first = after, math.ceil(time - 1e-6)
             elif (first := math.floor(before.time + 1e-6) + 1) > time + 1e-6:
                 continue
             ticks = range(first, math.floor(time + 1e-6) + 1)
             for tick in ticks if len(ticks) <= MAX_GAP + 1 else (first, ticks[-1]):
                 if between := _interpolate(before, after, tick):
-                    course = _extend(course, _follow(course, tick, between))
-            self._courses.append(course)
-        self._latest = course
-        return course
+                    state = _extend(state, _follow(state, tick, between))
+            self._states.append(state)
+        self._latest = state
+        return state
 
-    def _continue(self, course: _Course, index: int) -> _Course | None:
+    def _continue(self, state: _State, index: int) -> _State | None:
         """Follow the segment that ends at `index`. Return None for a jump without a bridge."""
-        _, breaks, keyframes, resting, last, roughness = course
+        _, breaks, keyframes, resting, last, roughness = state
         segment, time = self._measure(index), self._samples[index].time
         seconds, is_jump = segment.seconds, True
         usual = max(MAX_GAP * roughness.seconds, _JUMP_SECONDS)
@@ -223,12 +223,10 @@ class Odometry:
             is_jump, metres, radians = jumps.compare_segments(segment, last, roughness)
             if seconds <= MAX_GAP * self._step:
                 roughness = roughness.add(seconds, metres, radians)
-        if is_jump and self._stays_jump(course, segment, index):
+        if is_jump and self._stays_jump(state, segment, index):
             if is_gap or not last:
                 return None
-            breaks = breaks.add_variances(
-                *jumps.estimate_variances(segment, last, course.roughness)
-            )
+            breaks = breaks.add_variances(*jumps.estimate_variances(segment, last, state.roughness))
             a, b = self._samples[index - 1].raw, self._samples[index].raw
             frame, segment = jumps.bridge_jump(breaks.frame or (0, 0, 0, 0), a, b, seconds, last)
             breaks = breaks._replace(jump=time, frame=frame)
@@ -238,9 +236,9 @@ class Odometry:
             breaks = breaks.add_variances(metres * metres / 3, radians * radians)
             if seconds > self._step or max(metres, radians) > jumps.MAX_NOISE:
                 breaks = breaks._replace(gap=time)
-        return _Course(time, breaks, keyframes, resting, segment, roughness)
+        return _State(time, breaks, keyframes, resting, segment, roughness)
 
-    def _stays_jump(self, course: _Course, segment: Segment, index: int) -> bool:
+    def _stays_jump(self, state: _State, segment: Segment, index: int) -> bool:
         """Tell whether the segments after a surprising one fail to confirm its velocity."""
         time = self._samples[index].time
         self._surprise = max(self._surprise, time)
@@ -248,8 +246,8 @@ class Odometry:
             bisect.bisect_left(self._samples, (time + self._lookahead,)) + 1, len(self._samples)
         )
         if not (later := [*map(self._measure, range(index + 1, end))]):
-            return course.last is not None
-        last, roughness = course.last, course.roughness
+            return state.last is not None
+        last, roughness = state.last, state.roughness
         return any(
             jumps.compare_segments(segment, other, roughness)[0]
             and not (last and jumps.is_corner(last, segment, other))
@@ -264,10 +262,10 @@ class Odometry:
         """Drop the samples beyond the history, except those around its kept keyframes."""
         self._read()
         horizon = self.newest - self._history
-        index = bisect.bisect_right(self._courses, horizon, key=lambda course: course.time) - 1
+        index = bisect.bisect_right(self._states, horizon, key=lambda state: state.time) - 1
         if index > 0:
-            del self._courses[:index]
-            oldest = self._courses[0]
+            del self._states[:index]
+            oldest = self._states[0]
             index = bisect.bisect_left(self._samples, (oldest.time,))
             spared = {
                 tick for keyframe in oldest.keyframes for tick in (keyframe.time - 1, keyframe.time)
@@ -294,28 +292,28 @@ def _interpolate(before: Sample, after: Sample, time: float) -> Pose | None:
     )
 
 
-def _follow(course: _Course, time: float, pose: Pose) -> Keyframe:
+def _follow(state: _State, time: float, pose: Pose) -> Keyframe:
     """Make the next keyframe. The chord counts as travelled, so that jitter does not add up."""
-    if not course.keyframes:
+    if not state.keyframes:
         return Keyframe(time, pose, 0, 0, (0.0, 0.0), time, time)
-    last, breaks = course.keyframes[-1], course.breaks
+    last, breaks = state.keyframes[-1], state.breaks
     travelled = last.travelled + round(MILLI * math.dist(last.pose[:3], pose[:3]))
     rotated = last.rotated + round(MILLI * abs(jumps.measure_yaw(last.pose, pose)))
     resumed = time if last.time < breaks.gap - 1e-6 else last.resumed
     return Keyframe(time, pose, travelled, rotated, breaks.bridged, last.started, resumed)
 
 
-def _extend(course: _Course, keyframe: Keyframe) -> _Course:
+def _extend(state: _State, keyframe: Keyframe) -> _State:
     """Append `keyframe`. A full trail drops a resting keyframe if it has many, else its oldest."""
-    keyframes, resting = [*course.keyframes, keyframe], [*course.resting, False]
-    if course.keyframes:
+    keyframes, resting = [*state.keyframes, keyframe], [*state.resting, False]
+    if state.keyframes:
         resting[-2] = _is_resting(keyframes, len(keyframes) - 2)
     if len(keyframes) > KEPT_KEYFRAMES:
         index = resting.index(True) if sum(resting) > RESTING_KEYFRAMES else 0
         del keyframes[index], resting[index]
         if index:
             resting[index - 1 : index + 1] = [_is_resting(keyframes, i) for i in (index - 1, index)]
-    return _Course(*course[:2], tuple(keyframes), tuple(resting), course.last, course.roughness)
+    return _State(*state[:2], tuple(keyframes), tuple(resting), state.last, state.roughness)
 
 
 def _is_resting(keyframes: list[Keyframe], index: int) -> bool:

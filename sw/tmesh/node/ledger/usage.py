@@ -8,10 +8,10 @@ from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.payments.state import TransferResult
 
 
-class MemberTally:
+class MemberUsage:
     """The listed bytes and the invalid entries of each member in one ledger, since the start.
 
-    A block does not name the authors of its entries. So the tally reads the reports that this node
+    A block does not name the authors of its entries. So this class reads the reports that this node
     held, and misses the blocks that it has only fetched.
     """
 

@@ -4,7 +4,7 @@ import networkx as nx
 import numpy as np
 import pytest
 
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.graphs.graph import Graph
 
 
 @pytest.fixture(params=[10, 25, 40, 150])

@@ -6,7 +6,7 @@ import networkx as nx
 import numpy as np
 import pytest
 
-from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.fusion.graphs.walks import Adjacency
 
 
 @pytest.mark.parametrize("seed", range(5))
