@@ -46,9 +46,9 @@ TABLES = {
 #: The blocks of the library's page, each with the file of its golden model.
 BLOCKS = {
     tensor.TensorStep: "fixed.py",
-    tensor.TensorKronecker: "fixed.py",
-    tensor.TensorMac: "fixed.py",
-    tensor.TensorPartialTrace: "fixed.py",
+    tensor.TensorKronecker: "kronecker.py",
+    tensor.TensorMac: "mac.py",
+    tensor.TensorPartialTrace: "partial_trace.py",
     tensor.TensorJacobi: "jacobi.py",
 }
 

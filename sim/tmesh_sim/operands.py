@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra
 
 
 def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> IntArray:
@@ -62,7 +62,7 @@ def at_limits(rng: np.random.Generator, n: int, places: int, f: int) -> tuple[In
     The products lie near the format's limit, where the hardware clips, or near the slightly larger
     value at which it also flags an overflow.
     """
-    unit, slack = 1 << f, fixed.SLACK // 2
+    unit, slack = 1 << f, algebra.SLACK // 2
     rows = np.zeros((2, n, places), dtype=np.int64)
     at = rng.integers(0, places, (2, n))
     beyond = rng.choice([-1, 0, 1, slack - 1, slack, slack + 1], n)
@@ -159,7 +159,7 @@ def hermitian(x: ComplexArray, f: int) -> IntArray:
     n = x.shape[-1]
     grid = np.rint(np.stack([x.real, x.imag], axis=-1) * 2**f).astype(np.int64)
     grid[..., np.arange(n), np.arange(n), 1] = 0
-    return np.where(np.triu(np.ones((n, n), dtype=np.bool_))[..., None], grid, fixed.dagger(grid))
+    return np.where(np.triu(np.ones((n, n), dtype=np.bool_))[..., None], grid, algebra.dagger(grid))
 
 
 def spectra(rng: np.random.Generator, count: int, n: int, f: int) -> dict[str, IntArray]:

@@ -11,7 +11,7 @@ import numpy as np
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tensor.commands import FRACTION, WEIGHTS, WIDTH
-from tmesh.core.tensor.golden import fixed, weigh
+from tmesh.core.tensor.golden import algebra, kronecker, weigh
 from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.patient import PatientBlock
@@ -59,7 +59,7 @@ def draw_conjugations(
 ) -> tuple[IntArray, IntArray]:
     """Draw operators and the joint states that they conjugate."""
     a, b = (operands.states(rng, n, f) for _ in range(2))
-    physical = operands.operators(rng, n, f), fixed.kron(a, b, f, fine=True)[0]
+    physical = operands.operators(rng, n, f), kronecker.kron(a, b, f, fine=True)[0]
     # One entry of T is at the edge of its format, or of the slack beyond it.
     factors = operands.at_limits(rng, n, 2, f)
     sparse, (i, k, j) = np.zeros((2, n, 4, 4, 2), dtype=np.int64), rng.integers(0, 4, (3, n))
@@ -70,7 +70,7 @@ def draw_conjugations(
     close[0] |= 1
     close[1, range(n), k] = close[1, :, range(4), range(4), 1] = 0
     part, shift = rng.integers(0, 2, n), np.array(f)
-    rest, odd = fixed.matmul(*close)[*row, :, part], close[0, *row, k, part, None]
+    rest, odd = algebra.matmul(*close)[*row, :, part], close[0, *row, k, part, None]
     close[1, range(n), k, :, 0] = operands.near_tie(rng, odd, rest, shift)
     choices = np.stack(physical, axis=1), wild, wild >> 2, *np.swapaxes([sparse, close], 1, 2)
     u, x = _choose_rows(rng, *choices).swapaxes(0, 1)

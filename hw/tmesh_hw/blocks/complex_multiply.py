@@ -8,7 +8,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH, IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import Complex
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
@@ -48,7 +48,7 @@ class ComplexMultiply(wiring.Component):
 
     def model(self, a: IntArray, b: IntArray, conjugate: bool = False) -> IntArray:
         """Return the exact product of complex integers; `a`, `b` and the result are (..., 2)."""
-        return fixed.complex_multiply(a, b, conjugate)
+        return algebra.complex_multiply(a, b, conjugate)
 
     def count_in_flight(self, platform: Any) -> int:
         """Return the most operands whose results have not left: one for each stage."""

@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, normalise
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.blocks.reciprocal import Reciprocal
@@ -47,7 +47,7 @@ class Normalise(wiring.Component):
     """
 
     def __init__(self, *, f: int, width: int, states: int, interval: int) -> None:
-        self.f = check_fraction(f, fixed.SLACK)
+        self.f = check_fraction(f, algebra.SLACK)
         if operator.index(width) < 2 * f + 4:
             raise InvalidInput(f"width must be at least 2f + 4 = {2 * f + 4}, not {width!r}")
         if operator.index(states) < 1:
@@ -86,14 +86,14 @@ class Normalise(wiring.Component):
         """Cycles between inputs: three per matrix plus one, unless computing 1/trace is slower."""
         return max(3 * self.states + 1, self._reciprocal.interval)
 
-    def model(self, y: IntArray) -> fixed.Normalised:
+    def model(self, y: IntArray) -> normalise.Normalised:
         """Divide groups of 2×2 matrices by their common trace, rounding exactly as the hardware.
 
         `y` holds integers (..., n, 2, 2, 2), with n matrices in a group, and real and imaginary
         parts in the last axis. The result's flag ``saturated`` reports only overflows in this
         division. The hardware also sets it if the input was already marked as saturated.
         """
-        return fixed.normalise(y, self.f)
+        return normalise.normalise(y, self.f)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -152,7 +152,7 @@ class Normalise(wiring.Component):
         # Shifted, rounded, clipped and collected.
         shifted = Signal(signed(self.width + 1 + WEIGHT_BITS + 1), reset_less=True)
         rounded = Signal(signed(len(shifted) - f), reset_less=True)
-        clipped, flag = saturate(rounded, f + 2, fixed.SLACK)
+        clipped, flag = saturate(rounded, f + 2, algebra.SLACK)
         valid, collected = Signal(2), Signal(range(elements))
         result, there = Signal.like(scaled.i.payload, reset_less=True), Signal()
         numerators, flags = result.carry.numerators, result.carry.flags

@@ -10,7 +10,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import normalise
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 
@@ -103,7 +103,7 @@ class Reciprocal(wiring.Component):
 
         `p` holds numbers in [½, 1) as integers with f+5 fraction bits. The results have f+2.
         """
-        return fixed.reciprocal(p, self.f)
+        return normalise.reciprocal(p, self.f)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

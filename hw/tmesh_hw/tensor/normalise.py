@@ -11,7 +11,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import FRACTION
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, normalise
 from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
@@ -66,9 +66,9 @@ class TensorNormalise(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.tensor.golden.fixed.normalise`. Both states have a trace of
+    The bits are those of `tmesh.core.tensor.golden.normalise`. Both states have a trace of
     exactly 1. If p < 2⁻⁸, `vanished` is set and both are I/2. A p of 2 or more sets `saturated`,
-    and so does a component that exceeds the shifted p's range by more than `fixed.SLACK` steps.
+    and so does a component that exceeds the shifted p's range by more than `algebra.SLACK` steps.
 
     Resources
     ---------
@@ -84,9 +84,9 @@ class TensorNormalise(wiring.Component):
         self.latency = _START + fmt.cycles + 6 // self._units + 1
         super().__init__({"i": In(pulses(fmt.traces)), "o": Out(pulses(fmt.stepped))})
 
-    def model(self, traces: IntArray) -> fixed.Normalised:
+    def model(self, traces: IntArray) -> normalise.Normalised:
         """Return the result for pairs of packed matrices, `traces` (..., 2, 4)."""
-        return fixed.normalise(unpack_hermitian(traces), self.format.f)
+        return normalise.normalise(unpack_hermitian(traces), self.format.f)
 
     def elaborate(self, platform: Any) -> Module:
         fmt = self.format
@@ -160,7 +160,7 @@ def _measure_trace(fmt: _DividerFormat, flow: Dataflow, p: Tap) -> tuple[Tap, Ta
 
 
 def _negate_divisor(fmt: _DividerFormat, flow: Dataflow, shifted: Tap, overflow: Tap) -> Tap:
-    """Return minus the divisor that `fixed.reciprocal` takes from the `shifted` trace."""
+    """Return minus the divisor that `normalise.reciprocal` takes from the `shifted` trace."""
 
     def cut_divisor(p: Value, overflow: Value) -> Value:
         return Cat(p[-fmt.divisor_bits : -1] | overflow.replicate(fmt.divisor_bits - 1), C(1, 1))
@@ -169,7 +169,7 @@ def _negate_divisor(fmt: _DividerFormat, flow: Dataflow, shifted: Tap, overflow:
 
 
 def _unroll_divider(fmt: _DividerFormat, flow: Dataflow, negated: Tap) -> _Divider:
-    """Find `fixed.reciprocal` by non-restoring division, with a stage for each bit.
+    """Find `normalise.reciprocal` by non-restoring division, with a stage for each bit.
 
     The remainder starts at ½, so the quotient 2 of p = ½ comes out as all ones: it clips for free.
     """
@@ -227,7 +227,7 @@ def _scale_component(
 ) -> tuple[Tap, Tap]:
     """Return a Bloch component times 2^`shift` in Q(1, f+1), or 0 if `vanished`; and its flag."""
     shifted = shift_by(flow, component, shift, len(component.value) + WEIGHT_BITS, left=True)
-    number, flag = clip_number(flow, round_even(flow, shifted, fmt.f + 1), fixed.SLACK, fmt.width)
+    number, flag = clip_number(flow, round_even(flow, shifted, fmt.f + 1), algebra.SLACK, fmt.width)
     return (
         flow.stage(lambda x, vanished: Mux(vanished, 0, x), number, vanished, shape=fmt.number),
         flow.stage(lambda flag, vanished: flag & ~vanished, flag, vanished),

@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import FRACTION, WIDTH
-from tmesh.core.tensor.golden import unit as tensor_unit
+from tmesh.core.tensor.golden.partial_swap import SWAP_LIMIT, build_partial_swaps
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.numbers.dataflow import Dataflow
@@ -72,7 +72,7 @@ class PartialSwap(wiring.Component):
 
     def model(self, rotations: IntArray, couplings: IntArray) -> IntArray:
         """Return `u` for `rotations` (m, 4) and `couplings` (m, 2), or zeros where it is wrong."""
-        return tensor_unit.build_partial_swaps(rotations, couplings)
+        return build_partial_swaps(rotations, couplings)
 
     def elaborate(self, platform: Any) -> Module:
         m, link = Module(), Signal.like(self.i.payload, reset_less=True)
@@ -131,5 +131,5 @@ class PartialSwap(wiring.Component):
 
 def _exceeds_limit(x: Value) -> Value:
     """Return a bit that is high unless −`SWAP_LIMIT` ≤ `x` < `SWAP_LIMIT`."""
-    quarters, limit = x.shift_right(FRACTION - 2), tensor_unit.SWAP_LIMIT >> FRACTION - 2
+    quarters, limit = x.shift_right(FRACTION - 2), SWAP_LIMIT >> FRACTION - 2
     return ~quarters.matches(*range(-limit, limit))

@@ -9,7 +9,7 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.tensor.commands import FRACTION, WIDTH
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
@@ -45,7 +45,7 @@ class ResultRounder(wiring.Component):
     Members
     -------
     taps: the result that is wanted; see `STREAMED`. It must not change while any is in flight.
-    has_slack: the result is in Q(1,17), and may clip by `fixed.SLACK` steps without a flag
+    has_slack: the result is in Q(1,17), and may clip by `algebra.SLACK` steps without a flag
     product, joint, traces, stepped: the outputs of the four blocks
     turns: bit n is high in the cycle before `o` has the quad n of a result
     o: a `RESULT_QUAD`
@@ -84,7 +84,7 @@ class ResultRounder(wiring.Component):
                 rounded = round_even(flow, wide, _GUARD_BITS)
             else:
                 rounded = flow.stage(_round_at_once, wide)
-            number, flag = clip_number(flow, rounded, fixed.SLACK)
+            number, flag = clip_number(flow, rounded, algebra.SLACK)
             flow.leave(self._rounding, [(result, number)])
             flags.append(flag)
             clips.append(flow.stage(lambda x: exceeds(x, WIDTH), rounded))

@@ -1,7 +1,7 @@
 """Directions and rotations as density matrices, and back.
 
 Vectors and quaternions have the format of `tmesh.core.numeric.quaternions`. Matrices have that of
-`tmesh.core.tensor.golden.fixed`: integers with a last axis for the real and imaginary part.
+`tmesh.core.tensor.golden.algebra`: integers with a last axis for the real and imaginary part.
 """
 
 import functools
@@ -9,7 +9,7 @@ import functools
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray, quaternions, round_shift, series
-from tmesh.core.tensor.golden import entropy, fixed
+from tmesh.core.tensor.golden import algebra, entropy
 from tmesh.core.tensor.golden.cordic import CordicFormat
 
 #: The least entropy limit in steps of 2⁻ᶠ, which is 0.001 nat at f = 16. Rounding alone gives a
@@ -50,7 +50,7 @@ def to_directions(kets: IntArray) -> IntArray:
     `kets` (m, 2, 2) has two amplitudes for each state, as real and imaginary parts in Q(2, f).
     """
     up, down = kets[:, 0], kets[:, 1]
-    x, y = fixed.complex_multiply(down, up, conjugate=True).T
+    x, y = algebra.complex_multiply(down, up, conjugate=True).T
     z = round_shift(quaternions.dot(up, up) - quaternions.dot(down, down), 1)
     return quaternions.normalise(np.stack([x, y, z], axis=-1))
 

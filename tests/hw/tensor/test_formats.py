@@ -8,7 +8,7 @@ from amaranth import EnableInserter, Fragment, Signal
 from amaranth.back import rtlil
 from amaranth.sim import Simulator
 
-from tmesh.core.tensor.golden import bounds, fixed
+from tmesh.core.tensor.golden import algebra, bounds, fixed, normalise
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace, TensorStep
@@ -92,7 +92,7 @@ def test_the_widest_format_saturates_where_int64_would_wrap():
     f, y = 24, np.zeros((1, 2, 2, 2), np.int64)
     y[0, 0, 0, 0] = y[0, 1, 1, 0] = 1 << 2 * f - 8
     y[0, 0, 1, 0] = 1 << 55
-    result = fixed.normalise(y, f)
+    result = normalise.normalise(y, f)
     assert result.saturated
     assert result.states[0, 0, 1, 0] > 0
 
@@ -103,7 +103,8 @@ def test_the_widest_format_saturates_where_int64_would_wrap():
 )
 def test_the_model_of_a_step_names_a_bad_argument(name, value):
     qubit = [2**14, 0, 0, 0]
-    step, good = TensorStep(interval=16, f=14), {"u": fixed.identity(4, 14), "a": qubit, "b": qubit}
+    step = TensorStep(interval=16, f=14)
+    good = {"u": algebra.identity(4, 14), "a": qubit, "b": qubit}
     assert not step.model(**good).saturated
     with pytest.raises(InvalidInput, match=f"^{name} must be integers"):
         step.model(**good | {name: value})

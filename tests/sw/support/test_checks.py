@@ -17,7 +17,7 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q, round_shift, saturate
-from tmesh.core.tensor.golden import bounds, cordic, fixed, jacobi, reference
+from tmesh.core.tensor.golden import bounds, cordic, jacobi, operations, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.simulation.swarm import Scenario
 from tmesh.support import checks
@@ -92,7 +92,7 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("x must be integers", lambda: saturate(np.array([0.5]), 4)),  # type: ignore[arg-type]
     ("f must be an integer, not 8.0", lambda: CordicFormat(8.0)),  # type: ignore[arg-type]
     ("x holds 131072, which does not fit Q",
-     lambda: fixed.execute(Opcode.KRON, *np.full((2, 4, 4, 2), [[[[0]]], [[[1 << 17]]]]), 16)),
+     lambda: operations.execute(Opcode.KRON, *np.full((2, 4, 4, 2), [[[[0]]], [[[1 << 17]]]]), 16)),
     ("packet must be uint32", lambda: EngineModel(CONFIGS["ecpix5-map"]).execute(np.zeros((2, 2)))),
     ("x is not Hermitian: it differs from its adjoint by 0.3",
      lambda: reference.entropy(np.array([[0.5, 0.3], [0, 0.5]]))),

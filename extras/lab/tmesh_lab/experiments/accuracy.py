@@ -14,8 +14,11 @@ import numpy as np
 
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh.core.tensor.commands import FRACTION
-from tmesh.core.tensor.golden import bounds, cordic, entropy, fixed, jacobi, reference
+from tmesh.core.tensor.golden import algebra, bounds, cordic, entropy, fixed, jacobi, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.kronecker import kron
+from tmesh.core.tensor.golden.mac import operator_mac
+from tmesh.core.tensor.golden.operations import round_joint
 from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
@@ -56,7 +59,7 @@ def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]
     """
     a, b = states(rng, n, f), states(rng, n, f)
     opposite = np.flip(a, axis=(1, 2)) * np.array([[1, -1], [-1, 1]])[..., None]
-    half: IntArray = fixed.identity(2, f) >> 1
+    half: IntArray = algebra.identity(2, f) >> 1
     tiny = half + np.array([[1, -1], [-1, 1]])[..., None] * (rng.integers(0, 4, (n, 1, 1, 1)))
     tiny[..., 0, 0, 1] = tiny[..., 1, 1, 1] = 0
     tiny[..., 1, 0, 1] = -tiny[..., 0, 1, 1]
@@ -112,11 +115,11 @@ def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow
         rho = fixed.square(rho, f).states[:, 0]
         error = _worst(_value(rho, f) - reference.purify(exact_a, kappa), f)
         yield AccuracyRow(f"purify, κ = {kappa}", f, n, float(error.max()), bounds.purify(kappa))
-    k, _ = fixed.kron(a, b, f, fine=False)
+    k, _ = kron(a, b, f, fine=False)
     joint = reference.kron(exact_a, exact_b)
     yield AccuracyRow("kron", f, n, float(_worst(_value(k, f) - joint, f).max()), bounds.KRON)
     u = operators(rng, n, f)
-    y, _ = fixed.round_joint(fixed.operator_mac(u, k, u, f, hermitian=True)[0], f)
+    y, _ = round_joint(operator_mac(u, k, u, f, hermitian=True)[0], f)
     error = _worst(_value(y, f) - reference.conjugate(_value(u, f), _value(k, f)), f)
     yield AccuracyRow("conjugate", f, n, float(error.max()), bounds.CONJUGATE)
 

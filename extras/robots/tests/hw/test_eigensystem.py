@@ -9,7 +9,7 @@ from amaranth.sim import Simulator
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh_robots.hw.eigen.eigensystem import Eigensystem
 from tmesh_sim.payload_rows import fields, pack, unpack
 
@@ -59,6 +59,6 @@ def test_no_reply_is_lost_where_none_is_taken() -> None:
     x[:, 1, 0] = x[:, 0, 1] * (1, -1)
     rows = [np.concatenate([[Opcode.EIGENVALUES_2], each.reshape(-1)]) for each in x]
     replies = _taken_late(Eigensystem(config=config), rows)
-    expected = fixed.execute(Opcode.EIGENVALUES_2, np.zeros_like(x), x, config.f)
+    expected = operations.execute(Opcode.EIGENVALUES_2, np.zeros_like(x), x, config.f)
     assert np.array_equal(replies[:, 32:36], expected.values)
     assert np.array_equal(replies[:, -1], expected.entropy)

@@ -2,7 +2,7 @@
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh_robots.geometry.golden import align, compose, pauli_sweeps
 from tmesh_robots.geometry.golden.align import AlignReply
@@ -30,9 +30,9 @@ class GoldenGeometry:
         """Register sets of pairs of points."""
         return align.align(a, b, weights, starts, self._f)
 
-    def solve_spectra(self, x: IntArray) -> fixed.Reply:
+    def solve_spectra(self, x: IntArray) -> operations.Reply:
         """Answer EIGENVALUES_4 on the host, for a core without an eigensolver."""
-        return fixed.execute(Opcode.EIGENVALUES_4, x, x, self._f)
+        return operations.execute(Opcode.EIGENVALUES_4, x, x, self._f)
 
 
 class TunedGeometry(GoldenGeometry):
@@ -57,7 +57,7 @@ class TunedGeometry(GoldenGeometry):
 
         return align(a, b, weights, starts, self._f)
 
-    def solve_spectra(self, x: IntArray) -> fixed.Reply:
+    def solve_spectra(self, x: IntArray) -> operations.Reply:
         from tmesh.core.tensor.tuned.spectra import solve
 
-        return solve(fixed.check_operand("x", x, self._f), 4, self._f, vectors=False)
+        return solve(operations.check_operand("x", x, self._f), 4, self._f, vectors=False)

@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.tensor.golden import fixed, jacobi
+from tmesh.core.tensor.golden import jacobi, operations
 from tmesh_robots.hw.eigen.entropy import Entropy
 from tmesh_robots.hw.eigen.matrix_unit import MatrixUnit
 from tmesh_robots.hw.eigen.solver import HermitianJacobi
@@ -55,6 +55,6 @@ def draw_commands(dut: MatrixUnit, rng: np.random.Generator, n: int) -> Vectors:
     opcodes = rng.choice([code for code in Opcode if code.available(dut.config)], n)
     u, x = integers(rng, (n, 4, 4, 2), f + 2), draw_solver_inputs(rng, n, 4, f)
     replies = [dut.model(Opcode(code), u[k], x[k]) for k, code in enumerate(opcodes.tolist())]
-    names = [field.name for field in dataclasses.fields(fixed.Reply)]
+    names = [field.name for field in dataclasses.fields(operations.Reply)]
     results = (np.stack([getattr(reply, name) for reply in replies]) for name in names)
     return rows(opcodes, u, x), rows(*results)

@@ -9,7 +9,7 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.tensor.commands import TILE_ORDER, WIDTH
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
@@ -71,7 +71,7 @@ class TileLoader(wiring.Component):
         clips = Signal(4, reset_less=True)
         for place, number in enumerate(scaled):
             wide = self._scale_number(m, shuffled, place, times[self._extra + 1 :])
-            m.d.sync += Cat(number, clips[place]).eq(Cat(saturate(wide, WIDTH, fixed.SLACK)))
+            m.d.sync += Cat(number, clips[place]).eq(Cat(saturate(wide, WIDTH, algebra.SLACK)))
         m.d.comb += [
             self.turns.eq(times[self.latency - 1 :]),
             self.o.payload.quad.eq(scaled),

@@ -21,7 +21,7 @@ from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor import operands, packing
 from tmesh.core.tensor.calls import StagedCalls
 from tmesh.core.tensor.commands import WEIGHTS
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -393,7 +393,7 @@ class TensorEngine:
         call = calls.SHANNON_ENTROPY if checks.flag("diagonal", diagonal) else calls.ENTROPY
         return self._run_call(call, convert("x", x))
 
-    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> operations.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 
         The operators `u` and the matrices `x` are (m, 4, 4, 2) in Q(2, f). The last axis holds the

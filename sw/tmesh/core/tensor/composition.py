@@ -10,17 +10,17 @@ from collections.abc import Callable
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, operations
 
 
 def compose_by_conjugation(
-    conjugate: Callable[[IntArray, IntArray], fixed.Reply], a: IntArray, b: IntArray, f: int
+    conjugate: Callable[[IntArray, IntArray], operations.Reply], a: IntArray, b: IntArray, f: int
 ) -> IntArray:
     """Return the products a b of unit quaternions (m, 4) in Q(2, f), by `conjugate(u, x)`."""
-    u = fixed.block_diagonal(fixed.identity(2, f), fixed.dagger(_to_matrices(b)))
+    u = operations.block_diagonal(algebra.identity(2, f), algebra.dagger(_to_matrices(b)))
     x = np.zeros_like(u)
     x[:, :2, 2:] = _to_matrices(a)
-    x[:, 2:, :2] = fixed.dagger(x[:, :2, 2:])
+    x[:, 2:, :2] = algebra.dagger(x[:, :2, 2:])
     return np.ascontiguousarray(conjugate(u, x).y[:, 0, 2:]).reshape(-1, 4)
 
 

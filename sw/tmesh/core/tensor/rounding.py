@@ -8,7 +8,7 @@ import numpy as np
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor import operands, packing, results
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.core.tensor.joint import states as joint_states
 from tmesh.core.tensor.operands import MatrixOperand, Rule
 from tmesh.support.errors import InvalidInput
@@ -37,14 +37,14 @@ class Rounding:
 
     def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         """Return the factors of Kronecker products, as the diagonal blocks of (m, 4, 4, 2)."""
-        x = fixed.block_diagonal(self._round(a), self._round(b))
+        x = operations.block_diagonal(self._round(a), self._round(b))
         operands.check_product(a, b)
         return x
 
     def round_states(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         """Return the states of two qubits, as the diagonal blocks of (m, 4, 4, 2)."""
         first = self._round(a)
-        return fixed.block_diagonal(first, first if b is a else self._round(b))
+        return operations.block_diagonal(first, first if b is a else self._round(b))
 
     def round_triangles(self, x: MatrixOperand) -> IntArray:
         """Return Hermitian matrices or states as packed triangles."""

@@ -12,7 +12,8 @@ from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import STREAMED_RECORDS, Packet, cut_packets
 from tmesh.core.tensor.chip import ChannelDriver
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.algebra import identity
+from tmesh.core.tensor.golden.operations import Reply, block_diagonal, check_operand
 from tmesh.core.tensor.host import is_batch
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.results import CapacityExceeded
@@ -25,7 +26,7 @@ _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
 
 
 class MatrixStreamDriver(ChannelDriver):
-    """Gives the bits of `core.tensor.golden.fixed.execute` on a tensor engine."""
+    """Gives the bits of `core.tensor.golden.operations.execute` on a tensor engine."""
 
     def solve_spectra(
         self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
@@ -43,9 +44,9 @@ class MatrixStreamDriver(ChannelDriver):
         )
         return Spectra(notes[:, 0] != 0, spectrum, columns, notes[:, 1])
 
-    def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+    def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> Reply:
         if not (is_batch(u, self._q) and is_batch(x, self._q) and len(u) == len(x)):
-            u, x = fixed.check_operand("u", u, self._q.f), fixed.check_operand("x", x, self._q.f)
+            u, x = check_operand("u", u, self._q.f), check_operand("x", x, self._q.f)
             u = np.broadcast_to(u, x.shape) if u.size == 32 and u.ndim <= x.ndim else u
         if x.ndim != 4 or u.shape != x.shape:
             raise InvalidInput(
@@ -69,12 +70,12 @@ class MatrixStreamDriver(ChannelDriver):
                 reply.saturated[product.saturated] = True
                 return reply
             case Opcode.PARTIAL_TRACE:
-                identities = np.broadcast_to(fixed.identity(4, FRACTION), x.shape)
+                identities = np.broadcast_to(identity(4, FRACTION), x.shape)
                 return self._conjugate(Command.PARTIAL_TRACE, identities, x)
             case _:
                 return self._conjugate(Command.CONJUGATE, u, x)
 
-    def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
+    def _solve(self, opcode: Opcode, x: IntArray) -> Reply:
         n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
         packed = packing.compress(x[:, :n, :n])
         options = _choose_options(n, values=True, vectors=vectors)
@@ -85,9 +86,9 @@ class MatrixStreamDriver(ChannelDriver):
         if vectors:
             y[:, :n, :n] = results.take(_locate_vectors(results.shape[1] // 4, n), axis=1)
         weight, entropy, saturated, vanished = results[:, -4:].T.copy()
-        return fixed.Reply(y, weight, values, entropy, saturated != 0, vanished != 0)
+        return Reply(y, weight, values, entropy, saturated != 0, vanished != 0)
 
-    def _multiply_factors(self, a: IntArray, b: IntArray) -> fixed.Reply:
+    def _multiply_factors(self, a: IntArray, b: IntArray) -> Reply:
         rows = np.empty((len(a), 2, 2, 2, 2, 2), dtype=np.int64)
         rows[:, :, :, 0], rows[:, :, :, 1] = a[:, :, None], b[:, None]
         quads = self._channel.exchange(cut_packets(Command.KRON, rows.reshape(-1, 8))).reshape(
@@ -95,11 +96,11 @@ class MatrixStreamDriver(ChannelDriver):
         )
         return _build_reply(quads[:, :, :2].reshape(-1, 4, 4, 2), quads[:, :, 2].sum(axis=1))
 
-    def _step(self, u: IntArray, pairs: IntArray) -> fixed.Reply:
+    def _step(self, u: IntArray, pairs: IntArray) -> Reply:
         quads = self._channel.exchange(self._plan_packets(Command.STEP, u, pairs)).reshape(-1, 3, 4)
         return _build_reply(_join_qubits(quads), quads[:, 2])
 
-    def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> fixed.Reply:
+    def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> Reply:
         is_whole = command == Command.CONJUGATE
         quads = self._channel.exchange(self._plan_packets(command, u, pack_triangles(x)))
         quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
@@ -130,7 +131,7 @@ def pack_triangles(x: IntArray) -> IntArray:
 
 def _join_qubits(quads: IntArray) -> IntArray:
     """Return the first two of each record's `quads` (m, k, 4) as diagonal blocks."""
-    return fixed.block_diagonal(*(packing.expand(quads[:, n], 2) for n in (0, 1)))
+    return block_diagonal(*(packing.expand(quads[:, n], 2) for n in (0, 1)))
 
 
 @functools.cache
@@ -147,7 +148,7 @@ def _locate_vectors(size: int, n: int) -> IntArray:
     return np.asarray(places)
 
 
-def _build_reply(y: IntArray, notes: IntArray) -> fixed.Reply:
+def _build_reply(y: IntArray, notes: IntArray) -> Reply:
     values = np.zeros((len(y), 4), dtype=np.int64)
     flags = notes[:, Notes.SATURATED] != 0, notes[:, Notes.VANISHED] != 0
-    return fixed.Reply(y, notes[:, Notes.WEIGHT], values, notes[:, Notes.ENTROPY], *flags)
+    return Reply(y, notes[:, Notes.WEIGHT], values, notes[:, Notes.ENTROPY], *flags)

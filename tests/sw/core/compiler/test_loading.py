@@ -10,7 +10,7 @@ from tests.sw.core.tensor.test_tuned_matrices import COUNT, attempt, draw_states
 from tmesh import InvalidInput, density
 from tmesh.core.compiler import loading
 from tmesh.core.devices.software import open_golden, open_model
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 
 CALLS = "kron", "conjugate", "partial_trace", "evolve", "evolve_pairs", "purify"
 
@@ -20,8 +20,8 @@ def plain_steps(monkeypatch):
     """Forget all kernels, and return a spy on NumPy's commands."""
     monkeypatch.setattr(loading, "functions", {})
     monkeypatch.setattr(loading, "_short_calls", Counter())
-    monkeypatch.setattr(fixed, "execute", mock.Mock(wraps=fixed.execute))
-    return fixed.execute
+    monkeypatch.setattr(operations, "execute", mock.Mock(wraps=operations.execute))
+    return operations.execute
 
 
 def draw_operands(name, count):

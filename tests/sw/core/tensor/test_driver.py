@@ -19,7 +19,7 @@ from tmesh.core.devices.software import open_golden
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.tensor import channel, packing, sweeper
-from tmesh.core.tensor.golden import fixed, quads
+from tmesh.core.tensor.golden import operations, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
 from tmesh.core.tensor.tuned import triangles
@@ -129,7 +129,9 @@ def test_any_raw_operands_have_the_golden_bits(engine, opcode):
         for each in (x, hermitian):
             pair = u[n : n + 1], each[n : n + 1]
             try:
-                assert_equal(engine.run_command(opcode, *pair), fixed.execute(opcode, *pair, 16))
+                assert_equal(
+                    engine.run_command(opcode, *pair), operations.execute(opcode, *pair, 16)
+                )
             except tmesh.NotSupported:
                 refusals += 1
     takes_all = opcode in (*SPECTRAL, Opcode.KRON, Opcode.SQUARE)
@@ -207,9 +209,10 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
     )
     swept = engine.run_sweeps(states.astype(np.int32), narrow, couplings.astype(np.int32))
     assert_equal(swept, GOLDEN.run_sweeps(states, links, couplings))
-    u, x = rng.integers(100, size=(1, 4, 4, 2)), fixed.block_diagonal(states[:, 0], states[:, 1])
+    u = rng.integers(100, size=(1, 4, 4, 2))
+    x = operations.block_diagonal(states[:, 0], states[:, 1])
     reply = engine.run_command(Opcode.EVOLVE, u.astype(kind), x.astype(np.int32))
-    assert_equal(reply, fixed.execute(Opcode.EVOLVE, u, x, 16))
+    assert_equal(reply, operations.execute(Opcode.EVOLVE, u, x, 16))
     with pytest.raises(ValueError, match=r"couplings must have shape \(n, 2\)"):
         engine.run_sweeps(states, links, couplings[:, :1])
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.tensor.golden import bounds, fixed, reference
+from tmesh.core.tensor.golden import bounds, operations, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
 
 
@@ -20,7 +20,7 @@ def test_an_error_names_the_operand(name: str) -> None:
     operands = {one: np.zeros((4, 4, 2), dtype=np.int64) for one in ("u", "x")}
     operands[name][0, 0, 0] = 1 << 15
     with pytest.raises(ValueError, match=rf"^{name} holds 32768"):
-        fixed.execute(Opcode.CONJUGATE, operands["u"], operands["x"], 14)
+        operations.execute(Opcode.CONJUGATE, operands["u"], operands["x"], 14)
 
 
 def test_states_of_two_qubits_are_purified_too() -> None:

@@ -10,7 +10,7 @@ from tests.sw.cores import open_modelled, open_named
 from tmesh import CoreConfig, InvalidInput, NotSupported, bloch, density
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.numeric import Q
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, fixed
 from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.packing import compress, expand
 from tmesh.core.tensor.tuned import pairs as tuned
@@ -71,7 +71,7 @@ def run_in_turn(operators, states, pairs, repeats, f):
 def draw_extreme_work(f):
     rng = np.random.default_rng(f)
     states = rng.permutation(draw_operands(rng, f, 30, 2, 2, 2)) // 2
-    states = np.maximum(states + fixed.dagger(states), 1 - (2 << f))
+    states = np.maximum(states + algebra.dagger(states), 1 - (2 << f))
     return draw_operands(rng, f, 15, 4, 4, 2) // 2, compress(states), draw_pairs(rng, 150, 75), 2
 
 

@@ -19,7 +19,7 @@ from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
 from tmesh.core.tensor import results, rounding
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.core.tensor.host import DATAPATH, FEW_MATRICES
 from tmesh.core.tensor.operands import MatrixOperand, integers
 from tmesh.core.tensor.tuned import matrices, vector_machine
@@ -50,7 +50,7 @@ def draw_commands(rng):
     u, x = (rng.permutation(draw_operands(rng, F, 200, 4, 4, 2)) for _ in range(2))
     operators = draw_unitaries(rng, 1001) * 2 ** rng.uniform(-5, 0.8, (1001, 1, 1))
     operators[:50] = np.eye(4) * np.repeat(2.0 ** np.arange(-4, 1), 10)[:, None, None]
-    states = fixed.block_diagonal(*integers(draw_states(rng, 2, 1001), Q(2, F)))
+    states = operations.block_diagonal(*integers(draw_states(rng, 2, 1001), Q(2, F)))
     return np.concatenate([u, integers(operators, Q(2, F))]), np.concatenate([x, states])
 
 
@@ -101,7 +101,8 @@ def compare_call(name, *operands, is_quick=False, **options):
 def test_a_command_gives_the_golden_bits(opcode):
     u, x = draw_commands(np.random.default_rng([F, opcode]))
     assert 0 < compare(DEFAULT_ENGINE, lambda device: device.run_command(opcode, u, x)) < len(x)
-    assert opcode != Opcode.EVOLVE or 0 < fixed.execute(opcode, u, x, F).vanished.sum() < len(x)
+    if opcode == Opcode.EVOLVE:
+        assert 0 < operations.execute(opcode, u, x, F).vanished.sum() < len(x)
 
 
 def test_a_command_takes_any_batch():

@@ -137,12 +137,12 @@ from unittest import mock
 from tests.sw.fusion.transactions.test_batches import draw_batch, judge
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.compiler import loading
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.node.warm_up import compile_fusion
 
 asyncio.run(compile_fusion(SectionRules()))
 loaded = set(loading.functions)
-with mock.patch.object(fixed, "execute", side_effect=AssertionError("NumPy took a step")):
+with mock.patch.object(operations, "execute", side_effect=AssertionError("NumPy took a step")):
     for transactions in 1, 3, 17, 1024:
         for witnesses in 1, 2, 3, 4, 43:
             judge(draw_batch(transactions, witnesses))

@@ -8,7 +8,7 @@ from tmesh.core.isa import geometry_records as spectra
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import INTEGER
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 
 Records = npt.NDArray[np.uint32]
 
@@ -48,5 +48,5 @@ def solve_triangles(triangles: IntArray, config: CoreConfig) -> IntArray:
     """
     x = np.zeros((len(triangles), 4, 4, 2), dtype=np.int64)
     x[:, *np.transpose(spectra.TRIANGLE)] = triangles
-    reply = fixed.execute(Opcode.EIGENVALUES_4, x, x, config.f)
+    reply = operations.execute(Opcode.EIGENVALUES_4, x, x, config.f)
     return np.column_stack([reply.values, reply.entropy, reply.saturated])

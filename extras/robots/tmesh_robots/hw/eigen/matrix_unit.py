@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import OPCODE_BITS, Opcode
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh_hw.numbers import matrix
 from tmesh_robots.hw.eigen.eigensystem import Eigensystem
 
@@ -31,7 +31,7 @@ def matrix_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLa
 
 
 class MatrixUnit(wiring.Component):
-    """Executes matrix commands, with the same bits as the model `core.tensor.golden.fixed.execute`.
+    """Executes matrix commands, with the same bits as `core.tensor.golden.operations.execute`.
 
     The unit gives `Eigensystem` the layouts of a whole MATRIX packet, of which the operator `u` is
     ignored, and `weight` and `vanished` stay zero. Replies keep the order of the commands. Opcodes
@@ -56,9 +56,9 @@ class MatrixUnit(wiring.Component):
         command, reply = matrix_layouts(config)
         super().__init__({"i": In(stream.Signature(command)), "o": Out(stream.Signature(reply))})
 
-    def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+    def model(self, opcode: Opcode, u: IntArray, x: IntArray) -> operations.Reply:
         """Return the hardware's exact reply for integer matrices `u` and `x`, (..., 4, 4, 2)."""
-        return fixed.execute(opcode, u, x, self.config.f)
+        return operations.execute(opcode, u, x, self.config.f)
 
     def elaborate(self, platform: Any) -> Module:
         m, i, o = Module(), self.i, self.o

@@ -17,10 +17,11 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, any_flag, round_shift, saturate
 from tmesh.core.tensor.commands import FRACTION, TILE_ORDER, WIDTH
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, mac, normalise
+from tmesh.core.tensor.golden.kronecker import kron
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 
-IDENTITY = fixed.identity(4, FRACTION)
+IDENTITY = algebra.identity(4, FRACTION)
 
 #: The indices (4, 4) that bring a tile's numbers into the order of a packed matrix.
 ROWS, COLUMNS = np.transpose(TILE_ORDER, (2, 0, 1))
@@ -44,7 +45,7 @@ def load_tiles(tiles: IntArray) -> tuple[IntArray, BoolArray]:
     quads = tiles[..., ROWS, COLUMNS]
     quads[..., 0, :] *= 2
     quads[..., 3, :] = round_shift(quads[..., 3, :] @ _BUTTERFLY, 1)
-    numbers, clipped = saturate(quads.reshape(*tiles.shape[:-2], 16), WIDTH, fixed.SLACK)
+    numbers, clipped = saturate(quads.reshape(*tiles.shape[:-2], 16), WIDTH, algebra.SLACK)
     matrices, _ = saturate(unpack_hermitian(numbers), WIDTH)  # −1 has no negative in the format
     return matrices, any_flag(clipped, (-1,))
 
@@ -52,7 +53,7 @@ def load_tiles(tiles: IntArray) -> tuple[IntArray, BoolArray]:
 def store_tiles(y: IntArray) -> tuple[IntArray, BoolArray]:
     """Return the MAC's results `y` (..., 4, 4, 2) as tiles, and their flags."""
     quads = round_shift(pack_hermitian(y), FRACTION).reshape(y.shape[:-1])
-    quads, clipped = saturate(quads, WIDTH, fixed.SLACK)
+    quads, clipped = saturate(quads, WIDTH, algebra.SLACK)
     quads[..., 0, :] = round_shift(quads[..., 0, :], 1)
     quads[..., 3, :] = quads[..., 3, :] @ _BUTTERFLY.T
     tiles = np.empty_like(quads)
@@ -67,7 +68,7 @@ def load_lines(lines: IntArray) -> IntArray:
 
 def join(u: IntArray, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
     """Return the tiles of U (a ⊗ b) U† for packed 2×2 matrices (..., 4), and their flags."""
-    return _conjugate(u, *fixed.kron(unpack_hermitian(a), unpack_hermitian(b), FRACTION, fine=True))
+    return _conjugate(u, *kron(unpack_hermitian(a), unpack_hermitian(b), FRACTION, fine=True))
 
 
 def mix(u: IntArray, tiles: IntArray) -> tuple[IntArray, BoolArray]:
@@ -76,7 +77,7 @@ def mix(u: IntArray, tiles: IntArray) -> tuple[IntArray, BoolArray]:
 
 
 def _conjugate(u: IntArray, x: IntArray, x_flags: BoolArray) -> tuple[IntArray, BoolArray]:
-    y, t_flags = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
+    y, t_flags = mac.operator_mac(u, x, u, FRACTION, hermitian=True)
     tiles, y_flags = store_tiles(y)
     return tiles, x_flags | t_flags | y_flags
 
@@ -86,10 +87,10 @@ def split(states: IntArray, axis: int) -> IntArray:
     return np.asarray(states.take(0, axis) + states.take(1, axis))
 
 
-def normalise_lines(lines: IntArray) -> fixed.Normalised:
+def normalise_lines(lines: IntArray) -> normalise.Normalised:
     """Divide each of `lines` (..., 4) by its trace. Each group of the result has one state."""
-    fine, clipped = saturate(lines * np.array([2, 2, 1, 1]), WIDTH, fixed.SLACK)
-    result = fixed.normalise(unpack_hermitian(fine[..., None, :]) << FRACTION, FRACTION)
+    fine, clipped = saturate(lines * np.array([2, 2, 1, 1]), WIDTH, algebra.SLACK)
+    result = normalise.normalise(unpack_hermitian(fine[..., None, :]) << FRACTION, FRACTION)
     return dataclasses.replace(result, saturated=result.saturated | clipped.any(axis=-1))
 
 
@@ -137,7 +138,7 @@ def apply_gates(gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
     return states, saturated
 
 
-def step_hyperedges(gates: Gates, qubits: IntArray) -> fixed.Normalised:
+def step_hyperedges(gates: Gates, qubits: IntArray) -> normalise.Normalised:
     """Join the packed `qubits` (m, k, 4), apply connected `gates`, and split them again.
 
     Each qubit joins at its first gate. The result has a group (m, members) for each of `members`.

@@ -11,7 +11,9 @@ from tmesh.core.tensor.commands import (
     Pass,
     TileRun,
 )
-from tmesh.core.tensor.golden import fixed, joint
+from tmesh.core.tensor.golden import joint, mac
+from tmesh.core.tensor.golden.normalise import normalise
+from tmesh.core.tensor.golden.partial_trace import partial_trace
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 
 
@@ -45,7 +47,7 @@ def run_tiles(states: IntArray, operators: IntArray, run: TileRun) -> tuple[bool
             tiles[:, 1:] = 0
             x, clipped = joint.load_tiles(tiles)
             traces, saturated = _trace_matrices(u, x)
-            result = fixed.normalise(traces, FRACTION)
+            result = normalise(traces, FRACTION)
             states[run.qubit] = pack_hermitian(result.states[-1, 1])
             return bool(np.any(clipped | saturated | result.saturated)), bool(result.vanished.any())
     states[rows] = tiles.swapaxes(-2, -1) if run.kind & TRANSPOSED else tiles
@@ -62,5 +64,5 @@ def _split_tiles(u: IntArray, tiles: IntArray) -> tuple[IntArray, BoolArray]:
 
 
 def _trace_matrices(u: IntArray, x: IntArray) -> tuple[IntArray, BoolArray]:
-    y, saturated = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
-    return np.stack([fixed.partial_trace(y, keep) for keep in (0, 1)], axis=1), saturated
+    y, saturated = mac.operator_mac(u, x, u, FRACTION, hermitian=True)
+    return np.stack([partial_trace(y, keep) for keep in (0, 1)], axis=1), saturated

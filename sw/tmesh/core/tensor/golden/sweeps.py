@@ -16,7 +16,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import IntArray, round_shift
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import algebra, kronecker
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,7 +49,7 @@ def build_exchanges(rotations: IntArray, f: int) -> IntArray:
     w, x, y, z = rotations.T
     # u = w I − i (x σx + y σy + z σz)
     u = np.stack([w, -z, -y, -x, y, -x, w, z], axis=-1).reshape(-1, 2, 2, 2)
-    product, _ = fixed.kron(u, fixed.dagger(u), f, fine=False)
+    product, _ = kronecker.kron(u, algebra.dagger(u), f, fine=False)
     return product[:, :, [0, 2, 1, 3]]
 
 

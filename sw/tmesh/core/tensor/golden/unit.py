@@ -11,23 +11,10 @@ from tmesh.core.isa.packets import AXES, Status
 from tmesh.core.numeric import BoolArray, IntArray, any_flag, round_shift, saturate
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, OPERATOR_QUADS, WIDTH, Option
-from tmesh.core.tensor.golden import fixed, passes, purify, sweeps, weigh
+from tmesh.core.tensor.golden import fixed, kronecker, mac, operations, passes, purify, weigh
+from tmesh.core.tensor.golden.partial_swap import build_partial_swaps
+from tmesh.core.tensor.golden.partial_trace import partial_trace
 from tmesh.core.tensor.golden.quads import pack_hermitian, pack_vectors, unpack_hermitian
-
-#: A partial swap is built only if its sine and its exchange's diagonal are below 1.25.
-SWAP_LIMIT = 5 << FRACTION - 2
-
-
-def build_partial_swaps(rotations: IntArray, couplings: IntArray) -> IntArray:
-    """Return the operators (m, 4, 4, 2) for `rotations` (m, 4), each with its cos η and sin η.
-
-    An operator that might overflow is zero instead, so that its steps vanish.
-    """
-    exchanges = sweeps.build_exchanges(rotations, FRACTION)
-    sizes = np.column_stack([exchanges[:, 0, 0, 0], exchanges[:, 1, 1, 0], couplings[:, 1]])
-    fits = np.all((sizes >= -SWAP_LIMIT) & (sizes < SWAP_LIMIT), axis=1)
-    swaps = sweeps.build_operators(exchanges, couplings[:, 0], couplings[:, 1], FRACTION)
-    return swaps * fits[:, None, None, None]
 
 
 class TensorModel:
@@ -155,7 +142,7 @@ def _multiply_rows(records: IntArray) -> IntArray:
     """Return a row of a Kronecker product for each pair of rows."""
     factors = np.zeros((2, len(records), 2, 2, 2), dtype=np.int64)
     factors[:, :, 0] = records.reshape(-1, 2, 2, 2).swapaxes(0, 1)
-    product, saturated = fixed.kron(factors[0], factors[1], FRACTION, fine=False)
+    product, saturated = kronecker.kron(factors[0], factors[1], FRACTION, fine=False)
     return _append_notes(product[:, 0], saturated=saturated)
 
 
@@ -168,9 +155,9 @@ def _apply_operators(command: Command, u: IntArray, records: IntArray) -> IntArr
         return _append_notes(pack_hermitian(step.states), weight=step.weight, **flags)
     # An imaginary part of −2 has no conjugate in the format.
     x, _ = saturate(unpack_hermitian(records), WIDTH)
-    y, saturated = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
+    y, saturated = mac.operator_mac(u, x, u, FRACTION, hermitian=True)
     if command == Command.PARTIAL_TRACE:
-        y = np.stack([fixed.partial_trace(y, keep) for keep in (0, 1)], axis=1)
+        y = np.stack([partial_trace(y, keep) for keep in (0, 1)], axis=1)
     numbers = pack_hermitian(y).reshape(len(records), -1)
     numbers, clipped = saturate(round_shift(numbers, FRACTION), WIDTH)
     return _append_notes(numbers, saturated=saturated | any_flag(clipped, (-1,)))
@@ -183,7 +170,7 @@ def _solve(matrices: IntArray, options: int) -> IntArray:
     x[:, :n, :n] = given
     opcode = Opcode[f"EIGEN{'VECTORS' if options & Option.VECTORS else 'VALUES'}_{n}"]
     x, _ = saturate(x, WIDTH)  # only the lower triangle can clip, and the solver does not read it
-    reply = fixed.execute(opcode, x, x, FRACTION)
+    reply = operations.execute(opcode, x, x, FRACTION)
     quads = np.concatenate([reply.values[:, None], pack_vectors(reply.y[:, :n, :n])], axis=1)
     wanted = [options & Option.VALUES, *[options & Option.VECTORS] * (2 * n - 1)]
     results = quads[:, np.flatnonzero(wanted)]

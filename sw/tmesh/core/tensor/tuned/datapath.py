@@ -1,4 +1,4 @@
-"""The two-body datapath's commands of `golden.fixed`, on raw integers."""
+"""The two-body datapath's commands of `golden.operations`, on raw integers."""
 
 import numpy as np
 
@@ -6,7 +6,7 @@ from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import operations
 from tmesh.core.tensor.tuned import formulas
 from tmesh.core.tensor.tuned.formulas import (
     ZERO,
@@ -19,14 +19,14 @@ from tmesh.core.tensor.tuned.formulas import (
 )
 
 
-def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> fixed.Reply:
+def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> operations.Reply:
     """Answer a command for the operands `u` and `x`. Both are (m, 4, 4, 2), and within Q(2, f)."""
     y, notes = np.empty(x.shape, dtype=np.int64), np.empty((len(x), 3), dtype=np.int64)
     tables = (u, x, y) if opcode in (Opcode.CONJUGATE, Opcode.EVOLVE) else (x, y)
     _KERNELS[opcode](2.0**f, *(to_plain(table).reshape(-1, 32) for table in tables), notes)
     weight, saturated, vanished = notes.T
     values, entropy = np.zeros((len(x), 4), dtype=np.int64), np.zeros_like(weight)
-    return fixed.Reply(y, weight.copy(), values, entropy, saturated != 0, vanished != 0)
+    return operations.Reply(y, weight.copy(), values, entropy, saturated != 0, vanished != 0)
 
 
 @for_each_row

@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.compiler.tracing import BatchRow, Real, end_stage, round_small
 from tmesh.core.isa.packets import WEIGHT_BITS
-from tmesh.core.tensor.golden.fixed import SLACK
+from tmesh.core.tensor.golden.algebra import SLACK
 
 #: A part that is known to be zero. Products with it are left out.
 ZERO = 0.0
@@ -30,7 +30,7 @@ Matrix = Sequence[Sequence[ComplexLanes]]
 
 
 class NormalisedLanes(NamedTuple):
-    """Two density matrices in Q(2, f), with the other fields of `fixed.Normalised`."""
+    """Two density matrices in Q(2, f), with the other fields of `normalise.Normalised`."""
 
     states: Sequence[Matrix]
     weight: Real
@@ -214,7 +214,7 @@ def normalise(y: Sequence[Matrix], one: Real) -> NormalisedLanes:
     lsb, p = 1 / one, y[0][0][0].re + y[0][1][1].re
     least = 2 * one / 2**WEIGHT_BITS
     bounded, saturated = clip(p, least, 4 * one - lsb), p >= 4 * one
-    # A power of two brings the trace into [1, 2), and `gain` is then `fixed.reciprocal`.
+    # A power of two brings the trace into [1, 2), and `gain` is then `normalise.reciprocal`.
     power = one * 2.0**-51 / np.spacing(bounded)
     gain = np.minimum(np.floor(128 * one * one / np.floor(bounded * 8 * power)), 8 * one - 1)
     power, gain, states = power * (p >= least), gain * (lsb / 16), []

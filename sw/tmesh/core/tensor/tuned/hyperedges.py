@@ -13,7 +13,7 @@ from tmesh.core.compiler.emitting import INT64, EmittedKernel, Routine, Symbol
 from tmesh.core.compiler.helpers import COUNT_BITS, allocate_aligned
 from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden.fixed import SLACK
+from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh.core.tensor.golden.joint import Gates, Pair
 from tmesh.core.tensor.joint import hyperedges as plain
 from tmesh.core.tensor.joint.layout import reverse_inputs

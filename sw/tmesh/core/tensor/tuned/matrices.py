@@ -9,7 +9,7 @@ import functools
 import numpy as np
 
 from tmesh.core.compiler.tracing import BatchRow, Real, RowKernel, for_each_row
-from tmesh.core.tensor.golden.fixed import SLACK
+from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh.core.tensor.results import BOUNDED_WEIGHT
 from tmesh.core.tensor.tuned import formulas, screening
 from tmesh.core.tensor.tuned.formulas import (

@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import PACKED
-from tmesh.core.tensor.golden import entropy, fixed, jacobi, real_jacobi
+from tmesh.core.tensor.golden import entropy, jacobi, operations, real_jacobi
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.core.tensor.golden.sized_jacobi import CONVERGED_BITS, JacobiForm
 from tmesh.core.tensor.packing import Spectra, get_order
@@ -27,11 +27,11 @@ Triangle = dict[tuple[int, int, int], ProgramWord]
 Eigenpair = list[ProgramWord]
 
 
-def solve(x: IntArray, n: int, f: int, *, vectors: bool) -> fixed.Reply:
+def solve(x: IntArray, n: int, f: int, *, vectors: bool) -> operations.Reply:
     """Answer an eigensolver's command for the leading n×n blocks of `x` (m, 4, 4, 2)."""
     program = _record_command(n, f, vectors, entropies=True, is_packed=False)
     values, notes, y = program.run(x.reshape(-1, 32))
-    return fixed.Reply(
+    return operations.Reply(
         y=y.reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
         weight=np.zeros(len(x), dtype=np.int64),
         values=values,

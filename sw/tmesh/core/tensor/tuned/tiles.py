@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.core.compiler.emitting import Symbol
 from tmesh.core.compiler.tracing import GROUP, BatchRow, Real, branch_if_any, round_small
 from tmesh.core.tensor.commands import FRACTION, PACKED, TILE_ORDER
-from tmesh.core.tensor.golden.fixed import SLACK
+from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh.core.tensor.tuned import formulas
 from tmesh.core.tensor.tuned.formulas import Matrix, build_qubit
 
