@@ -7,8 +7,6 @@ of inputs.
 import ctypes
 import dataclasses
 import functools
-import hashlib
-import json
 import shutil
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -20,16 +18,14 @@ import numpy as np
 from tmesh.core.numeric import IntArray
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, SimulationError, ToolError
-from tmesh.support.files import cache_folder
 from tmesh_sim.payload_rows import PayloadField, fields
 from tmesh_sim.toolchain import (
     RUNTIME_FLAGS,
-    building,
+    build_verilated,
     compile_verilated,
     precompile_headers,
     runtime,
     runtime_variables,
-    tool_versions,
 )
 
 #: Cycles without a transfer on either side after which a run is given up; the slowest command, 4×4
@@ -135,17 +131,9 @@ def shared_library(
     flags = [*_FLAGS, *trace_flags]
     if source.library:
         flags += ["-v", str(source.library), f"-I{source.library.parent}"]
-    cxxflags = RUNTIME_FLAGS + defines
-    compiled = [*flags, cxxflags, _RULE]
-    texts = [header, driver.read_text(), *(path.read_text() for path in _HEADERS)]
-    inputs = [source.key, *texts, compiled, tool_versions()]
-    digest = hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:24]
-    target = cache_folder() / f"{digest}.so"
-    if target.exists():
-        return target
-    with building(target) as folder:
-        if folder is None:
-            return target
+    flags += ["--top-module", "tmesh", "-CFLAGS", RUNTIME_FLAGS + defines]
+
+    def make(folder: Path) -> Path:
         with ThreadPoolExecutor(1) as other:
             # Compile the shared parts while this thread makes the Verilog. A trace needs others.
             shared = None if trace else other.submit(_compile_shared_parts)
@@ -154,16 +142,16 @@ def shared_library(
         shutil.copy(driver, folder / "driver.cpp")
         for path in _HEADERS:
             shutil.copy(path, folder)
-        flags += ["--top-module", "tmesh", "-CFLAGS", cxxflags]
         try:
-            variables = shared.result() if shared else []
-            compile_verilated(folder, flags, _RULE, variables, target)
+            return compile_verilated(folder, flags, _RULE, shared.result() if shared else [])
         except ToolError as error:
             if "lz4.h" in str(error):
                 reason = "an FST trace needs lz4.h (Debian: liblz4-dev); use a .vcd trace instead"
                 raise ToolError(reason) from None
             raise
-    return target
+
+    texts = [path.read_text() for path in (driver, *_HEADERS)]
+    return build_verilated("simulator.so", (source.key, header, texts, flags, _RULE), make)
 
 
 def _compile_shared_parts() -> list[str]:

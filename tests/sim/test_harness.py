@@ -36,7 +36,7 @@ def test_a_batch_and_its_cycles(is_traced: bool, tmp_path: Path) -> None:
 
 def test_only_what_changed_is_built_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     build(TEXT, *PORTS)
-    for pattern in ("runtime-*.a", "headers-*.h*"):  # these parts take ten seconds
+    for pattern in ("runtime-*.a", "headers-*[0-9a-f]"):  # these parts take ten seconds
         for path in cache_folder().glob(pattern):
             (tmp_path / path.name).symlink_to(path)
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path))

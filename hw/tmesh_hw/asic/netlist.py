@@ -3,7 +3,6 @@
 import dataclasses
 import graphlib
 import gzip
-import hashlib
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -16,7 +15,7 @@ from amaranth.lib import wiring
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.support.files import cache_folder, replacing
+from tmesh.support.builds import cached_build
 from tmesh_hw import yosys
 from tmesh_hw.asic.library import find_cell
 from tmesh_hw.asic.mapping import ASAP7_CELLS, SG13G2_CELLS, map_to_library
@@ -168,15 +167,15 @@ def map_engine(config: CoreConfig, asap7: Path | None = None) -> Netlist:
     """Return the netlist of a tensor engine, as in `map_cells`. Both slow stages are cached."""
     digest = build_digest(config)
 
-    def recall(stage: str, make: Callable[[], str]) -> str:
-        path = cache_folder() / f"asic-{digest:032x}-{stage}.il.gz"
-        if not path.exists():
-            packed = gzip.compress(make().encode(), 1)
-            with replacing(path) as new:
-                new.write_bytes(packed)
-        return gzip.decompress(path.read_bytes()).decode()
+    def recall(stage: object, make: Callable[[], str]) -> str:
+        def pack(folder: Path) -> Path:
+            (path := folder / "netlist").write_bytes(gzip.compress(make().encode(), 1))
+            return path
 
-    library = hashlib.sha256((asap7 or liberty()).read_bytes()).hexdigest()[:8]
+        packed = cached_build("netlist.gz", (digest, stage), pack)
+        return gzip.decompress(packed.read_bytes()).decode()
+
+    library = (asap7 or liberty()).read_bytes()
     logic = recall("logic", lambda: synthesise(Engine(config=config, digest=digest), compares=True))
     return read(recall(library, lambda: map_cells(logic, asap7)))
 

@@ -1,7 +1,5 @@
 """Compiles Verilog with Verilator, and runs cocotb tests on it. It needs no package but cocotb."""
 
-import hashlib
-import json
 import os
 import re
 from collections.abc import Sequence
@@ -12,15 +10,13 @@ from cocotb_tools.check_results import get_results
 from cocotb_tools.config import libs_dir
 from cocotb_tools.runner import Runner, get_runner
 
-from tmesh.support.files import cache_folder
 from tmesh_hw.export import TOP
 from tmesh_sim.benches.waves import wants_waves
 from tmesh_sim.toolchain import (
-    building,
+    build_verilated,
     precompile_headers,
     runtime,
     runtime_variables,
-    tool_versions,
     verilator_environment,
 )
 
@@ -56,23 +52,24 @@ def built(
     os.environ.update(environment)
     runner = get_runner("verilator")
     arguments = ["-Wno-fatal", "-Wno-WIDTH", "--x-assign", "fast", "--x-initial", "fast", *flags]
-    tools = tool_versions(), version("cocotb"), str(libs_dir), wants_waves()
-    digest = hashlib.sha256(json.dumps([text, touched, make, arguments, tools]).encode())
+    inputs = text, touched, make, tuple(arguments), version("cocotb"), libs_dir, wants_waves()
     if touched is not None:
         visible = folder / "visible.vlt"
         public = [f'public_flat_rw -module "{TOP}" -var "{port}"' for port in touched]
         visible.write_text("\n".join(["`verilator_config", *public, ""]), encoding="utf-8")
         arguments += ["--no-public-flat-rw", str(visible)]
-    with building(simulator := cache_folder() / f"bench-{digest.hexdigest()[:24]}") as scratch:
-        if scratch is not None:
-            runner.build(
-                sources=[source],
-                hdl_toplevel=TOP,
-                build_args=arguments,
-                build_dir=scratch,
-                log_file=folder / "build.log",
-            )
-            (scratch / TOP).replace(simulator)
+
+    def compile_bench(scratch: Path) -> Path:
+        runner.build(
+            sources=[source],
+            hdl_toplevel=TOP,
+            build_args=arguments,
+            build_dir=scratch,
+            log_file=folder / "build.log",
+        )
+        return scratch / TOP
+
+    simulator = build_verilated("bench", inputs, compile_bench)
     (folder / TOP).unlink(missing_ok=True)
     (folder / TOP).symlink_to(simulator)
     return runner
