@@ -1,8 +1,10 @@
 """The area, leakage, function and pins of cells and macros, from their Liberty files."""
 
 import functools
+import gzip
 import os
 import re
+import zlib
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from statistics import fmean, linear_regression
@@ -58,20 +60,37 @@ def find_cell(kind: str) -> CellType:
     return cells[kind]
 
 
+def parse_liberty(path: Path) -> tuple[str, dict[str, Any]]:
+    """Return the text and the group `library` of a Liberty file, which may be gzipped.
+
+    A group has its `name`, its `span` in the text, its attributes, and a list for each kind of
+    inner group. Raises `NotSupported` if the file is damaged.
+    """
+    data, stack = path.read_bytes(), list[dict[str, Any]]([{}])
+    try:
+        text = (gzip.decompress(data) if path.suffix == ".gz" else data).decode()
+        code = re.sub(r"/\*.*?\*/", lambda comment: " " * len(comment[0]), text, flags=re.DOTALL)
+        for statement in _STATEMENT.finditer(code):
+            key, arguments, opens, value = statement.groups("")
+            if opens:
+                stack.append({"name": arguments.strip('" '), "span": statement.start()})
+                stack[-2].setdefault(key, []).append(stack[-1])
+            elif key:
+                stack[-1][key] = arguments or value.strip('" ')
+            else:
+                group = stack.pop()
+                group["span"] = slice(group["span"], statement.end())
+        [root] = stack
+        [top] = root["library"]
+    except OSError, EOFError, zlib.error, ValueError, KeyError:
+        raise NotSupported(f"{path} is damaged, or no Liberty file") from None
+    return text, top
+
+
 @functools.cache
 def read_cells(path: Path) -> dict[str, CellType]:
     """Return the cells of the Liberty file `path`, by name."""
-    stack: list[dict[str, Any]] = [{}]
-    text = re.sub(r"/\*.*?\*/", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
-    for key, arguments, opens, value in _STATEMENT.findall(text):
-        if opens:
-            stack.append({"name": arguments.strip('" ')})
-            stack[-2].setdefault(key, []).append(stack[-1])
-        elif key:
-            stack[-1][key] = arguments or value.strip('" ')
-        else:
-            stack.pop()
-    (top,) = stack[0]["library"]
+    _, top = parse_liberty(path)
     picofarad = 1e-3 if "ff" in top["capacitive_load_unit"] else 1.0  # energies scale likewise
     microwatt = {"1pW": 1e-6, "1nW": 1e-3}[top["leakage_power_unit"]]
     cells = {}

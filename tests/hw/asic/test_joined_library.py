@@ -75,6 +75,13 @@ def test_a_library_that_was_joined_by_hand_still_counts(published):
     assert PROCESS.find_liberty() == own
 
 
+@pytest.mark.parametrize("text", [LIBRARY[:-3], LIBRARY[:300], LIBRARY + "}", "no library"])
+def test_a_file_with_unbalanced_groups_is_named(tmp_path, text):
+    (tmp_path / "cut.lib").write_text(text)
+    with pytest.raises(NotSupported, match=r"cut\.lib is damaged"):
+        read_cells(tmp_path / "cut.lib")
+
+
 def test_a_missing_cell_or_file_or_a_cut_one_is_named(published):
     with pytest.raises(NotSupported, match="lack the cell AND2x2_ASAP7_75t_R"):
         ASAP7.find_liberty()
