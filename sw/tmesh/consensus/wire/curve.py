@@ -13,7 +13,6 @@ from functools import lru_cache
 from nacl.bindings import crypto_core_ed25519_is_valid_point
 
 P = 2**255 - 19
-_D = -121665 * pow(121666, -1, P) % P
 
 #: The points of order 1, 2, 4 and 8 have these y. Those of order 8 solve dy⁴ + 2y² = 1.
 _EIGHTH_Y = 0x7A03AC9277FDC74EC6CC392CFA53202A0F67100D760B3CBA4FD84D3D706A17C7
@@ -24,21 +23,14 @@ def is_weak(key: bytes) -> bool:
     """Tell whether a key has a small order, or a y that is not reduced. It takes a microsecond.
 
     Libraries disagree on signatures by such keys. The only other keys with a second encoding have
-    x = 0, and thus a small order.
+    x = 0, and thus a small order. The ledger's rules refuse only these, and not all unsafe keys.
     """
     y = int.from_bytes(key, "little") & (1 << 255) - 1
     return y >= P or y in _SMALL_ORDER_YS
 
 
 @lru_cache(maxsize=1 << 14)
-def flaw(key: bytes) -> str | None:
-    """Return why 32 bytes are not a safe Ed25519 public key, or None if they are."""
+def is_safe(key: bytes) -> bool:
+    """Tell whether 32 bytes are the one encoding of a point of order L."""
     # Before PyNaCl 1.6.2, this also accepted an honest key plus the point of order 2.
-    if crypto_core_ed25519_is_valid_point(key):
-        return None
-    sign, y = divmod(int.from_bytes(key, "little"), 1 << 255)
-    # The curve has x² = (y² − 1) / (dy² + 1). Euler's criterion tells whether that has a root.
-    above, below = (y * y - 1) % P, _D * y * y + 1
-    if y >= P or pow(above * below, (P - 1) // 2, P) == P - 1 or (sign and not above):
-        return "is no point of the curve in its one encoding"
-    return "is the neutral point" if y == 1 else "is a point of another order than the base point"
+    return crypto_core_ed25519_is_valid_point(key)

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from nacl.bindings import crypto_sign, crypto_sign_open, crypto_sign_seed_keypair
 from nacl.exceptions import BadSignatureError
 
-from tmesh.consensus.wire.curve import flaw
+from tmesh.consensus.wire.curve import is_safe
 from tmesh.consensus.wire.edge_signatures import EDGE_SIGNATURES
 from tmesh.consensus.wire.encoding import array, number, octets
 from tmesh.support.errors import InvalidInput
@@ -96,9 +96,8 @@ class KeySet:
             octets(f"keys: agent {agent}", key, KEY_BYTES)
         self._keys = _check_distinct(keys)
         for agent, key in enumerate(self._keys):
-            wrong = flaw(key)
-            if wrong:
-                raise InvalidInput(f"keys: agent {agent}: {key.hex()} {wrong}")
+            if not is_safe(key):
+                raise InvalidInput(f"keys: agent {agent}: {key.hex()} is no safe Ed25519 key")
 
     @classmethod
     def of(cls, signers: Sequence[Signer]) -> Self:

@@ -42,14 +42,14 @@ def find_payee(name: KeyName, members: MemberNames, argument: str = "to") -> byt
     """Return a payee's key, unless it looks mistyped, or anybody could sign for it."""
     if (key := find_key(argument, name, members)) in members.keys:
         return key
-    from tmesh.consensus.wire.curve import flaw  # commands leave this check to the node
+    from tmesh.consensus.wire.curve import is_safe  # commands leave this check to the node
 
     advice = "check it for a typo"
     for agent, known in enumerate(members.keys):
         if sum(map(operator.eq, key, known)) > _KEY_BYTES // 2:
             raise InvalidInput(f"{argument}: it is almost the key of agent {agent}; {advice}")
-    if reason := flaw(key):
-        raise InvalidInput(f"{argument}: the key {key.hex()} {reason}; {advice}")
+    if not is_safe(key):
+        raise InvalidInput(f"{argument}: {key.hex()} is no safe Ed25519 key; {advice}")
     return key
 
 

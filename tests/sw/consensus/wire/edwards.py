@@ -10,14 +10,12 @@ Point = tuple[int, int, int, int]
 _NEUTRAL: Point = (0, 1, 1, 0)
 
 
-def find_flaw(key: bytes) -> str | None:
-    """Return why 32 bytes are no point of the base point's order, or None if they are."""
+def has_prime_order(key: bytes) -> bool:
+    """Tell whether 32 bytes are a point of the base point's order."""
     point = decode_point(key)
-    if point is None:
-        return "is no point of the curve in its one encoding"
-    if not _is_neutral(multiply_point(ORDER, point)):
-        return "is a point of another order than the base point"
-    return "is the neutral point" if _is_neutral(point) else None
+    if point is None or _is_neutral(point):
+        return False
+    return _is_neutral(multiply_point(ORDER, point))
 
 
 def decode_point(key: bytes) -> Point | None:

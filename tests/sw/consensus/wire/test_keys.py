@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-from tests.sw.consensus.wire.edwards import ORDER, P, add_points, decode_point, find_flaw
+from tests.sw.consensus.wire.edwards import ORDER, P, add_points, decode_point, has_prime_order
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire import keys as module
-from tmesh.consensus.wire.curve import flaw
+from tmesh.consensus.wire.curve import is_safe
 
 KEYS, SIGNERS = KeySet.simulated(4, 0)
 PUBLIC = [signer.public for signer in SIGNERS]
@@ -46,7 +46,7 @@ def minus_point_of_order_two(key: bytes) -> bytes:
 def test_honest_keys_are_accepted() -> None:
     assert len(KeySet([Signer.simulated(agent, 7).public for agent in range(50)])) == 50
     assert KeySet(PUBLIC)[2] == PUBLIC[2]
-    assert flaw(Signer.generate(0).public) is None
+    assert is_safe(Signer.generate(0).public)
 
 
 @pytest.mark.parametrize("key", TORSION)
@@ -64,20 +64,13 @@ def test_such_a_key_would_verify_any_message() -> None:
 
 @pytest.mark.parametrize("key", OTHER_ENCODINGS)
 def test_other_encodings_of_points_are_refused(key: str) -> None:
-    with pytest.raises(ValueError, match=r"keys: agent 0: .* is no point .* one encoding"):
+    with pytest.raises(ValueError, match=r"keys: agent 0: .* is no safe Ed25519 key"):
         KeySet([bytes.fromhex(key), *PUBLIC])
-
-
-def test_half_of_all_bytes_are_no_point() -> None:
-    rng = np.random.default_rng(1)
-    found = [flaw(rng.bytes(32)) for _ in range(60)]
-    assert sum(one is not None and "no point" in one for one in found) > 15
-    assert sum(one is not None and "another order" in one for one in found) > 15
 
 
 def test_keys_with_a_part_of_small_order_are_refused() -> None:
     for key in PUBLIC:
-        with pytest.raises(ValueError, match=r"agent 0: .* another order than the base point"):
+        with pytest.raises(ValueError, match=r"agent 0: .* is no safe Ed25519 key"):
             KeySet([minus_point_of_order_two(key)])
 
 
@@ -152,13 +145,7 @@ def test_the_check_of_a_key_agrees_with_plain_arithmetic() -> None:
             x, y, z, _ = add_points(decode_point(key), decode_point(bytes.fromhex(small)))
             x, y = x * pow(z, -1, P) % P, y * pow(z, -1, P) % P
             keys.append((y | (x & 1) << 255).to_bytes(32, "little"))
-    assert list(map(flaw, keys)) == list(map(find_flaw, keys))
-
-
-def test_each_small_point_is_refused_for_its_own_reason() -> None:
-    reasons = [flaw(bytes.fromhex(key)) for key in TORSION]
-    assert reasons.pop(2) == "is the neutral point"
-    assert set(reasons) == {"is a point of another order than the base point"}
+    assert list(map(is_safe, keys)) == list(map(has_prime_order, keys))
 
 
 def test_a_simulated_key_depends_on_seed_and_agent_and_a_generated_one_on_nothing() -> None:

@@ -46,7 +46,7 @@ def test_the_option_vouch_must_be_a_flag(tmp_path):
 async def test_a_transfer_to_a_weak_key_is_refused_and_version_1_warns(tmp_path, caplog, ledger):
     async with running(make_swarm(tmp_path, 1, ledger)) as (node,):
         transfer = Transfer([], [Output(node.ledger.key, "credit", 1, NEUTRAL_POINT)])
-        with pytest.raises(InvalidInput, match="neutral point"):
+        with pytest.raises(InvalidInput, match="no safe Ed25519 key"):
             await node.ledger.issue(1, "credit", to=NEUTRAL_POINT)
         if ledger == 2:
             with pytest.raises(InvalidInput, match="weak key"):
