@@ -20,6 +20,9 @@ _MAX_ASSETS = 5
 
 _SWEEP = "run `tmesh ledger sweep` on its machine, and destroy its key once that has committed"
 
+#: The search for the leavers' coins delays an approval by this long at most.
+_SEARCH_SECONDS = 10.0
+
 
 def warn_of_votes(proposal: Swarm, reachable: Collection[int]) -> list[str]:
     """Warn of a pause and of fewer tolerated liars. `reachable` has present agent numbers."""
@@ -35,17 +38,21 @@ def warn_of_weakening(proposal: Swarm) -> list[str]:
 
 async def warn_of_leavers(proposal: Swarm, service: LedgerService) -> list[str]:
     """Warn of the coins and the assets that need the key of a departing member."""
-    leavers = proposal.list_leavers()
+    leavers, keeper = proposal.list_leavers(), service.keeper
     if leavers:
         await catch_up(service, spares_judge=True)
+    deadline = asyncio.get_running_loop().time() + _SEARCH_SECONDS
     warnings: list[str] = []
     for leaver in leavers[:_MAX_SUBJECTS]:
         key = bytes.fromhex(leaver.key)
         search = CoinSearch(service.file, key, _MAX_ASSETS + 1)
-        while await run_query(service, search.take_step):
-            await asyncio.sleep(0)
-        keeper = service.keeper
         unseen = set(keeper.roster.list_teams(key, ever=True) or keeper.roster.teams)
+        try:
+            async with asyncio.timeout_at(deadline):
+                while await run_query(service, search.take_step):
+                    await asyncio.sleep(0)
+        except TimeoutError:
+            warnings.append(f"the search for the coins of {leaver.address} was cut short")
         warnings += _describe_leaver(leaver, search, is_whole=unseen.issubset(keeper.teams))
     if further := len(leavers[_MAX_SUBJECTS:]):
         warnings.append(f"{further} further departing members may own coins, or have issued assets")

@@ -137,8 +137,9 @@ def warn_of_unused(command: dict[str, Any], line: bytes = b"{}") -> list[str]:
     fields = command[name]
     if name == _LEDGER:
         repeated = _find_repeated_keys(line)
-        if not (isinstance(fields, dict) and "pay_many" in fields):  # a payee has any name
-            repeated &= {_LEDGER, *_LEDGER_KEYS}
+        if repeated and isinstance(fields, dict) and "pay_many" in fields:  # it may be a payee
+            raise InvalidInput(f"pay_many: {min(repeated)[:80]!r} is given more than once")
+        repeated &= {_LEDGER, *_LEDGER_KEYS}
         warnings += [
             f"`{key}` is given more than once, and only its last value counts"
             for key in sorted(repeated)

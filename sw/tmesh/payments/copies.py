@@ -231,6 +231,13 @@ class LedgerCopies:
         receipt.verify(self.roster)
         if not self._list_paid_teams(receipt.transfer):
             raise InvalidInput("receipt: it is genuine, but pays nothing to this node's key")
+        replica = self.replicas.get(receipt.transfer.team)
+        is_applied = replica is not None and receipt.number < replica.state.slot.number
+        if (
+            is_applied
+            and self.store.open_team(receipt.transfer.team).find_commit(receipt.id) is None
+        ):
+            raise InvalidInput("receipt: it is genuine, but the node has another block in its slot")
         if self._log_receipt(receipt):
             self._notices.append(ReceiptArrived(receipt))
         self._book_receipt(receipt)

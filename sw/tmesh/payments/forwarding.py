@@ -68,9 +68,8 @@ class _Sender:
 
     #: The highest number of a period that it has signed.
     period: int = 0
-    #: A message with that number, and the relay's period in which it has last sent that back.
+    #: A message with that number.
     newest: bytes = b""
-    echoed: int = -1
     #: The subjects of its messages in that period: entries, and the prefixes of teams.
     subjects: set[SignedTransfer | str] = dataclasses.field(default_factory=set)
     #: By team: the relay's period in which the subscription ends. The newest comes last.
@@ -98,6 +97,8 @@ class Forwarder:
         self._signer = signer and signer.within(roster.genesis.id)
         self._store = store
         self._follows_all = follows_all
+        #: The pairs of a neighbour and a signer that were answered in this period.
+        self._echoed = set[tuple[int, int]]()
         self._signs_entries = VERSIONS[roster.version].signs_forwarded
         #: The member's own entries, and their teams.
         self.own: dict[SignedTransfer, str] = {}
@@ -133,6 +134,7 @@ class Forwarder:
         """Repeat the member's own entries, and subscribe to the blocks of `wanted_teams`."""
         self._period += 1
         self._unsigned = set()
+        self._echoed = set()
         messages = [self._encode_entry(entry, team) for entry, team in self.own.items()]
         teams = list(dict.fromkeys(wanted_teams)) if self._signer else []
         # Further teams take turns, each for as long as a subscription lasts.
@@ -195,9 +197,9 @@ class Forwarder:
                 self._count_start(period >> _PERIOD_BITS)
             return []
         sender = self._senders[author]
-        if period + SUBSCRIPTION_PERIODS >= sender.period or sender.echoed == self._period:
+        if period + SUBSCRIPTION_PERIODS >= sender.period or (source, author) in self._echoed:
             return []
-        sender.echoed = self._period
+        self._echoed.add((source, author))
         return [Send(source, sender.newest)]
 
     def is_carrier(self, source: str, target: str) -> bool:

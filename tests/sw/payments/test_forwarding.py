@@ -144,6 +144,21 @@ def test_the_number_of_a_period_grows_across_a_restart():
     assert relay.hear(sent.frame, 3)
 
 
+def test_a_restored_sender_learns_its_count_of_starts_although_a_liar_asks_first():
+    sender, relay = make_signing_members(0, 4)
+    entry = make_issue(sender)
+    for _ in range(3):
+        sender.restart()
+        (sent,) = sender.keeper.submit(entry, "c")
+    assert relay.hear(sent.frame, 3)
+    (restored,) = make_signing_members(0)
+    (stale,) = restored.keeper.submit(entry, "c")
+    (_,), (echo,) = (relay.hear(stale.frame, source) for source in (5, 0))
+    assert not restored.hear(echo.message, 4)
+    (sent,) = restored.keeper.start_period()
+    assert relay.hear(sent.frame, 0) == [sent]
+
+
 def test_a_liars_junk_uses_up_only_its_own_share_behind_an_honest_neighbour():
     liar, owner, relay = make_signing_members(0, 1, 4)
     relayed = 0

@@ -47,11 +47,13 @@ class Freshness:
         A team of which no neighbour tells may hold up the other teams only briefly.
         """
         keeper, paying = self._keeper, self._list_paying()
-        if keeper.is_rebuilding or any(each.is_replaying for each in keeper.replicas.values()):
+        teams = {*paying, *keeper.joined_teams}
+        replicas = (keeper.replicas[team] for team in teams & keeper.replicas.keys())
+        if keeper.is_rebuilding or any(replica.is_replaying for replica in replicas):
             return False
-        for team in {*paying, *keeper.joined_teams} - self._caught_up:
+        for team in teams - self._caught_up:
             target = self._find_target(log := LogId(team, team))
-            if target is not None and self._has_reached(log, target):
+            if target is not None and self._has_reached(log, target, is_for_verdict=True):
                 self._caught_up.add(team)
             elif target is not None or not self.is_late:
                 return False
@@ -65,13 +67,6 @@ class Freshness:
         )
         return {log: self._find_target(log) or 0 for log in logs}
 
-    def select_paying(self, targets: Mapping[LogId, int]) -> dict[LogId, int]:
-        """Select the logs of blocks in which a payment of the node may have committed."""
-        keeper = self._keeper
-        halted = {team for team, replica in keeper.replicas.items() if replica.halted}
-        teams = {*self._list_paying()} - halted | {*keeper.joined_teams}
-        return {log: targets[log] for log in targets if log.has_blocks and log.target in teams}
-
     def count_lag(self, team: str) -> int:
         """Count the slots of a ledger that the node knows of, and has yet to apply."""
         keeper = self._keeper
@@ -83,22 +78,34 @@ class Freshness:
         """Tell whether the node has applied all that it holds, up to earlier `targets`."""
         return all(self._has_reached(log, target) for log, target in targets.items())
 
-    def list_doubts(self, targets: Mapping[LogId, int]) -> list[str]:
-        """Return a reason for each ledger of which the node may lack blocks or receipts."""
+    def list_doubts(self, targets: Mapping[LogId, int], is_for_verdict: bool = False) -> list[str]:
+        """Return a reason for each ledger of which the node may lack blocks or receipts.
+
+        A call's verdict depends only on the blocks in which the node's payments can commit.
+        """
         doubts: dict[str, str] = {}
         for log, target in targets.items():
-            if doubt := self._find_doubt(log, target):
+            if is_for_verdict and not self._may_have_paid(log):
+                continue
+            if doubt := self._find_doubt(log, target, is_for_verdict):
                 doubts.setdefault(log.target, doubt)
         return [
             f"the ledger of {name_team(team)} may be stale, since {doubt}"
             for team, doubt in doubts.items()
         ]
 
-    def _find_doubt(self, log: LogId, target: int) -> str | None:
+    def _may_have_paid(self, log: LogId) -> bool:
+        keeper, team = self._keeper, log.target
+        is_halted = team in keeper.replicas and keeper.replicas[team].halted is not None
+        if not log.has_blocks or (is_halted and team not in keeper.teams):
+            return False
+        return team in keeper.joined_teams or team in self._list_paying()
+
+    def _find_doubt(self, log: LogId, target: int, is_for_verdict: bool) -> str | None:
         keeper, team = self._keeper, log.target
         if log.has_blocks and team in keeper.replicas and keeper.replicas[team].is_replaying:
             return "the node has lost blocks that it had applied, and waits for them"
-        if not self._has_reached(log, target):
+        if not self._has_reached(log, target, is_for_verdict):
             return f"the node is still fetching its {'blocks' if log.has_blocks else 'receipts'}"
         if not log.has_blocks:
             return None
@@ -113,13 +120,17 @@ class Freshness:
                 return f"{heard} members are reachable, and {deciders.needed} are needed"
         return None
 
-    def _has_reached(self, log: LogId, target: int) -> bool:
+    def _has_reached(self, log: LogId, target: int, is_for_verdict: bool = False) -> bool:
         keeper, team = self._keeper, log.target
         if not log.has_blocks or team not in keeper.replicas:
             return keeper.store.lengths.get(log, 0) >= target
         if keeper.replicas[team].halted:
             return True
         applied = keeper.replicas[team].state.slot.number + keeper.count_forks(team)
+        if (
+            is_for_verdict and team not in keeper.teams
+        ):  # it may withhold a receipt's block for good
+            return applied >= target and keeper.replicas[team].is_whole
         return applied >= target and not keeper.lacks_blocks(team)
 
     def _find_target(self, log: LogId) -> int | None:

@@ -51,6 +51,8 @@ def _copy_ledger(home: Home, new: Path, target: Path) -> None:
     if owner and (found.calls or found.certificates):
         with contextlib.closing(LedgerFile(new, owner, batch_rows=BATCH_ROWS)) as copy:
             keeper = Keeper(SwarmRoster(home.swarm.geneses), owner, copy)
+            while keeper.advance(None):  # the node may be in a rebuild
+                pass
             recover_batch(found, keeper, copy)
             while keeper.advance(None):
                 pass

@@ -141,8 +141,9 @@ class Payer:
                 self._records.store(call, earlier)
                 raise failure.refusal from None
         except Refused as refusal:
-            if has_pinned and not refusal.may_commit:  # it was no payment after all
-                self._pinned.discard(name := normalise_text(call.order.asset))
+            name = normalise_text(call.order.asset)
+            # It was no payment after all. Another call may have used the name meanwhile.
+            if has_pinned and not refusal.may_commit and name not in self._pinned:
                 self._service.file.write_usual_issuer(name, None)
             raise
 

@@ -55,9 +55,9 @@ class ProgressLog:
                 self._lost_slots.add(slot := replica.state.slot)
                 log.warning(
                     "%s: it has lost slot %d of %s, so the node signs nothing until it is back "
-                    "at %d slots; if no neighbour has them, run `tmesh ledger restore`",
+                    "at %d slots; if they exist nowhere, run `tmesh ledger restore --force`",
                     self._path,
                     slot.number,
                     name_team(team),
-                    replica.state.store.count_reached(),
+                    self._keeper.count_known(team),
                 )

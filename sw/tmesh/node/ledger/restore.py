@@ -16,15 +16,15 @@ from tmesh.consensus.teams.rounds import name_team
 from tmesh.consensus.wire import Signer
 from tmesh.node.home import BELIEFS, SWARM, Home
 from tmesh.node.ledger.batches import read_journals, recover_batch
+from tmesh.node.ledger.call_ids import CallRecords
 from tmesh.node.ledger.offline import check_path
 from tmesh.node.members import Swarm
 from tmesh.node.storage import ledger_salvage as salvage
 from tmesh.node.storage.checked_tables import connect
-from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile, remove_log
+from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile, remove_database
 from tmesh.node.storage.ledger_records import LedgerRecords, encode_counts
-from tmesh.node.storage.ledger_schema import VERSION
+from tmesh.node.storage.ledger_schema import COUNTS, NODE, VERSION
 from tmesh.node.storage.records import Records
-from tmesh.node.storage.wallet_tables import StoredCall
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.roster import SwarmRoster, find_team
 from tmesh.payments.transfers import Proofs, Transfer, normalise_text
@@ -55,40 +55,58 @@ def restore_ledger(
     swarm = Swarm.load(folder / SWARM)
     roster = SwarmRoster(swarm.geneses[:-1] if swarm.proposed else swarm.geneses)
     path = home.find_ledger(swarm.geneses[0])
-    with contextlib.ExitStack() as stack:
-        stack.enter_context(home.open_journal(folder / BELIEFS))  # a running node holds its lock
+    with home.open_journal(folder / BELIEFS):  # a running node holds its lock
         found = read_journals(home, roster.geneses)
         with replacing(path) as new, contextlib.ExitStack() as files:
-            sources = [files.enter_context(_open_source(backup))]
-            if path.exists() and not path.samefile(backup):
-                with contextlib.suppress(FileError):  # the old file may be beyond reading
-                    sources.append(files.enter_context(_open_source(path)))
-            store = files.enter_context(
-                contextlib.closing(LedgerFile(new, key, batch_rows=BATCH_ROWS))
-            )
+            source = files.enter_context(_open_source(backup))
+            old = None
+            with contextlib.suppress(FileError):  # it may be missing, or beyond reading
+                old = files.enter_context(_open_source(path))
+            store = LedgerFile(new, key, batch_rows=BATCH_ROWS)
+            files.callback(store.close)
             keeper = Keeper(roster, key, store)
             for team in SwarmRoster(swarm.geneses).list_teams(key) or _list_default(keeper):
                 keeper.adopt(team)
             derive = partial(_derive, keeper, store, progress)
-            derive(salvage.list_items(sources[0]))
+            derive(salvage.list_items(source))
             _check_verified(backup, keeper, warn)
-            for source in sources[1:]:
-                derive(salvage.list_items(source))
+            keeper.false_spares = 0
+            derive(() if old is None else salvage.list_items(old))
             derive(encoded for _, encoded in found.list_blocks())
-            for source in sources:
-                _take_calls(source, keeper, store)
+            records = CallRecords(keeper, store, home.secret)
+            _take_calls(source, keeper, store, records.derive_nonce)
+            if old is not None:  # it may have the random nonces of release 0.12.0
+                _take_calls(old, keeper, store, None)
             recover_batch(found, keeper, store)
-            missing = _find_missing(found, keeper)
+            missing = _find_missing(found, keeper, {} if old is None else _read_counts(old, key))
             if force and missing:
+                _check_forgettable(home, keeper)
                 store.drop_spares()
+            for team, count in {} if force else missing.items():
+                store.write_counts(team, store.counts[team]._replace(reached=count))
             store.detach_log()
             files.close()
-            remove_log(path)
+            kept = _set_aside(path)
         if force and missing:
             _forget_slots(home, roster, found, missing, keeper)
+    if kept is not None and (old is None or keeper.false_spares):
+        warn(f"not all of the old file could be used, so it stays as {kept}")
+    elif kept is not None:
+        remove_database(kept)
     for team, count in missing.items():
         warn(_describe_missing(team, count - keeper.replicas[team].state.slot.number, force))
     return {team: replica.state.tip.height for team, replica in keeper.replicas.items()}
+
+
+def _set_aside(path: Path) -> Path | None:
+    """Give a ledger's file and its log a free name, and return that. A log would damage another."""
+    names = (Path(f"{path}-old-{number}") for number in itertools.count(1))
+    kept = next(name for name in names if not name.exists()) if path.exists() else None
+    for suffix in "", "-wal":
+        if kept is not None and Path(f"{path}{suffix}").exists():
+            Path(f"{path}{suffix}").rename(f"{kept}{suffix}")
+    remove_database(path)
+    return kept
 
 
 @contextlib.contextmanager
@@ -137,13 +155,25 @@ def _check_verified(backup: Path, keeper: Keeper, warn: Callable[[str], None]) -
     warn(f"{backup}: {keeper.false_spares:,} of its blocks or receipts are {causes}")
 
 
-def _take_calls(source: sqlite3.Connection, keeper: Keeper, store: LedgerFile) -> None:
-    """Take the calls that the node has signed, and the bare names that those bear out."""
+def _take_calls(
+    source: sqlite3.Connection,
+    keeper: Keeper,
+    store: LedgerFile,
+    derive_nonce: Callable[[str], int] | None,
+) -> None:
+    """Take the calls that the node has signed, and the bare names that those bear out.
+
+    A signed transfer is public, so only its nonce shows that it belongs to an id.
+    """
     meanings = set[tuple[str, bytes]]()
     for call_id, call in filter(None, salvage.list_calls(source)):
         with contextlib.suppress(InvalidInput, LookupError):
-            if isinstance(call_id, str) and _is_own(call, keeper):
-                paid = Transfer.decode(call.entry.body).outputs[0]
+            transfer, proofs = Transfer.decode(call.entry.body), Proofs.decode(call.entry.proofs)
+            is_signed = proofs.has_signed(keeper.key, keeper.roster.swarm_id, call.entry.id)
+            if not (is_signed and isinstance(call_id, str)):
+                continue
+            if derive_nonce is None or derive_nonce(call_id) == transfer.nonce:
+                paid = transfer.outputs[0]
                 meanings.add((normalise_text(paid.asset), paid.issuer))
                 store.write_call(call_id, call)
                 store.new_calls.clear()
@@ -153,20 +183,29 @@ def _take_calls(source: sqlite3.Connection, keeper: Keeper, store: LedgerFile) -
             store.write_usual_issuer(*name)
 
 
-def _is_own(call: StoredCall, keeper: Keeper) -> bool:
-    entry = call.entry
-    Transfer.decode(entry.body)  # that checks the type too
-    return Proofs.decode(entry.proofs).has_signed(keeper.key, keeper.roster.swarm_id, entry.id)
+def _read_counts(old: sqlite3.Connection, key: bytes) -> dict[str, int]:
+    """Return the slots that the node's own file has ever applied, by team."""
+    if not any(row and row[1] == key for row in salvage.list_rows(old, NODE)):
+        return {}
+    return {row[0]: row[1] for row in filter(None, salvage.list_rows(old, COUNTS))}
 
 
-def _find_missing(found: LedgerRecords, keeper: Keeper) -> dict[str, int]:
-    """Return the journal's count of finished slots, for each ledger that stays below it."""
+def _find_missing(
+    found: LedgerRecords, keeper: Keeper, reached: Mapping[str, int]
+) -> dict[str, int]:
+    """Return the count of finished slots, for each ledger that stays below it."""
     missing = {}
     for team in keeper.joined_teams:
-        count = max(found.counts.get(team, 0), found.committed.get(team, 0) - 1)
-        if keeper.replicas[team].state.slot.number < count:
-            missing[team] = count
+        finished = found.counts.get(team, 0), found.committed.get(team, 0) - 1, reached.get(team, 0)
+        if keeper.replicas[team].state.slot.number < max(finished):
+            missing[team] = max(finished)
     return missing
+
+
+def _check_forgettable(home: Home, keeper: Keeper) -> None:
+    """Raise `InvalidInput` if a slot of earlier members is missing, which their seals demand."""
+    if _find_missing(read_journals(home, keeper.roster.geneses[:-1]), keeper, {}):
+        raise InvalidInput("--force cannot forget blocks from before the last change of members")
 
 
 def _forget_slots(

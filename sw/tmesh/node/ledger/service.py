@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -122,6 +123,8 @@ class LedgerService:
         self._progress = ProgressLog(self.keeper, self.freshness, home.ledger)
         #: The time at which each waiting payment has begun, the oldest first.
         self.waiting_since: dict[object, float] = {}
+        #: The time at which the oldest call has begun that has given up since the last block.
+        self.stalled_since = math.inf
         self._periods = 0
         self._agent: SectionAgent | None = None
         self._mandate: Mandate | None = None
@@ -228,6 +231,7 @@ class LedgerService:
         followed = (team for team in keeper.roster.prefixes if team not in keeper.joined_teams)
         slots = {team: self.file.open_team(team).count_certified() for team in followed}
         now = self._loop.time()
+        oldest = min(next(iter(self.waiting_since.values()), now), self.stalled_since)
         return {
             "swarm": keeper.roster.swarm_id.hex(),
             "key": keeper.key.hex(),
@@ -238,7 +242,7 @@ class LedgerService:
             "verdicts": {verdict: self._verdicts[verdict] for verdict in VERDICTS},
             "is_rebuilding": keeper.is_rebuilding,
             "file_bytes": self.file.measure_bytes(),
-            "oldest_wait_seconds": round(now - next(iter(self.waiting_since.values()), now), 3),
+            "oldest_wait_seconds": round(now - oldest, 3),
             "has_judge": self._judge is not None,
             "judge_failures": 0 if self._judge is None else self._judge.failures,
         }
@@ -254,7 +258,7 @@ class LedgerService:
         """Have the ledger of `team` judge an entry. Raises `Refused` if the node cannot."""
         if forwarded := self.keeper.submit(entry, team):
             self.batches.add_calls()
-            self.batches.commit()  # a wallet's call must be on disk before its transfer leaves
+            self._ports.journal.write()  # a call must be on disk before its transfer leaves
             self._send(forwarded)
         self.plan_step()
 
@@ -316,6 +320,7 @@ class LedgerService:
                 case BeliefsWanted():
                     self._collect_beliefs(effect)
                 case SlotApplied(slot, results, certificate):
+                    self.stalled_since = math.inf
                     self.batches.note_block(certificate)
                     self._count_slot(slot, results)
                     self.events.publish_slot(slot, results)

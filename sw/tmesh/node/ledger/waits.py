@@ -19,6 +19,9 @@ async def run_call[Answer](service: LedgerService, call: Callable[[], Awaitable[
     service.waiting_since[ticket] = asyncio.get_running_loop().time()
     try:
         return await _run_safely(service, call)
+    except asyncio.CancelledError:  # a caller's timeout must not end the alarm
+        service.stalled_since = min(service.stalled_since, service.waiting_since[ticket])
+        raise
     finally:
         del service.waiting_since[ticket]
 
@@ -88,7 +91,7 @@ async def catch_up(
                 await service.events.await_change(or_message=True)
                 if is_early:
                     targets = freshness.list_targets()
-    return freshness.list_doubts(targets if lists_income else freshness.select_paying(targets))
+    return freshness.list_doubts(targets, is_for_verdict=not lists_income)
 
 
 async def await_verdict(

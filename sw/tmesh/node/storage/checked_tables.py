@@ -80,6 +80,7 @@ class CheckedTables:
 
     def __init__(self, path: Path | None, *, read_only: bool) -> None:
         self._path = path
+        self._is_read_only = read_only
         self._has_written = False
         self._failure: FileError | None = None
         #: False for a file of an older version.
@@ -170,8 +171,10 @@ class CheckedTables:
     def _describe_error(self, error: Exception) -> FileError:
         if isinstance(error, UnicodeDecodeError):  # of a column's name, or of a message with one
             return FileError(f"{self._path}: its tables' definitions are damaged")
-        is_damage = getattr(error, "sqlite_errorcode", 0) & 0xFF in _DAMAGE_CODES
-        return (DamagedState if is_damage else FileError)(f"{self._path}: {error}")
+        code = getattr(error, "sqlite_errorcode", 0) & 0xFF
+        if code == sqlite3.SQLITE_NOTADB and not self._is_read_only:
+            return FileError(f"{self._path}: {error}; `tmesh ledger restore` replaces it")
+        return (DamagedState if code in _DAMAGE_CODES else FileError)(f"{self._path}: {error}")
 
     def _scrub_tables(self, tables: Iterable[TableSchema]) -> Iterator[None]:
         """Check each row, and yield between short steps. A row with a damaged key fits no query."""

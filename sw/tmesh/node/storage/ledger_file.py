@@ -295,14 +295,15 @@ class LedgerFile(WalletTables):
             if not old.in_transaction:  # SQLite has undone the batch, whose calls may be waiting
                 raise FileError(self.damage)
             if path is not None:
-                _remove_database(path)
-                stack.callback(_remove_database, path)
+                remove_database(path)
+                stack.callback(remove_database, path)
             new = LedgerFile(path, self.owner, batch_rows=BATCH_ROWS)
             stack.callback(new.close)
             self._copy_into(new)
             new.commit()
             old.rollback()
-            new._connection.backup(old)
+            new._connection.backup(old, pages=_LOG_PAGES, progress=lambda *_: self._check_open())
+            old.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # or the node's next commit would wait
             old.execute("BEGIN")
         self.last_owner = self.owner
         self._has_checksums = self._is_scrubbed = True
@@ -328,20 +329,23 @@ class LedgerFile(WalletTables):
         self, rows: Iterable[Field | None], table: TableSchema, new: "LedgerFile"
     ) -> Iterator[Field]:
         for row in rows:
-            if self._is_closing:
-                raise FileError(f"{self._path}: it was closed")
+            self._check_open()
             if row is None:
                 raise self._describe_loss(table)
             yield row
             new.end_step()
 
+    def _check_open(self) -> None:
+        if self._is_closing:
+            raise FileError(f"{self._path}: it was closed")
+
     def _describe_loss(self, table: TableSchema) -> FileError:
-        advice = "no block can replace that; run `tmesh ledger restore`"
+        advice = "no block can replace that; run `tmesh ledger restore`, with a backup or this file"
         return FileError(f"{self._describe_damage(table)}, and {advice}")
 
     def add_spares(self, items: Iterable[bytes]) -> None:
         """Store unverified blocks and receipts, for a keeper to take."""
-        for item in items:
+        for item in filter(None, items):
             self._write("INSERT INTO spares (bytes) VALUES (?)", [(item,)])
             self.end_step()
 
@@ -431,15 +435,10 @@ class LedgerFile(WalletTables):
                 self._certified[source] = slots
 
 
-def remove_log(path: Path) -> None:
-    """Delete the write-ahead log of a closed file, which would damage a file in its place."""
-    for suffix in ("-wal", "-shm"):
+def remove_database(path: Path) -> None:
+    """Delete a closed file with its write-ahead log."""
+    for suffix in ("-wal", "-shm", ""):
         Path(f"{path}{suffix}").unlink(missing_ok=True)
-
-
-def _remove_database(path: Path) -> None:
-    remove_log(path)
-    path.unlink(missing_ok=True)
 
 
 class _TeamTables:

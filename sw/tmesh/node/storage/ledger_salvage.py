@@ -23,7 +23,10 @@ _READ_ERRORS = sqlite3.Error, UnicodeDecodeError
 
 
 def list_items(file: sqlite3.Connection) -> Iterator[bytes]:
-    """Yield the blocks and receipts that can be read, unchecked and in their old order."""
+    """Yield the blocks and receipts that can be read, unchecked and in their old order.
+
+    Empty bytes stand for none, so that the caller can end a long search.
+    """
     yield from _list_bytes(file, "items")
     if _read_version(file) > 1:
         yield from _list_bytes(file, "spares")
@@ -82,9 +85,10 @@ def _list_bytes(file: sqlite3.Connection, table: str) -> Iterator[bytes]:
         file.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "page_size")
     )
     for number in range(1, pages * page_bytes // _MIN_ITEM_BYTES):
+        row = None
         with contextlib.suppress(*_READ_ERRORS):
-            for (item,) in file.execute(f"{query} WHERE rowid = ?", [number]):
-                yield item
+            row = file.execute(f"{query} WHERE rowid = ?", [number]).fetchone()
+        yield b"" if row is None else row[0]
 
 
 def _list_first_calls(file: sqlite3.Connection) -> Iterator[tuple[str, StoredCall] | None]:

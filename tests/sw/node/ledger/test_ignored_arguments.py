@@ -6,6 +6,7 @@ import pytest
 
 from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.ledger.test_commands import ask, run_beside
+from tmesh import InvalidInput
 from tmesh.node.control_arguments import warn_of_unused
 from tmesh.node.ledger import server
 
@@ -41,7 +42,6 @@ def test_a_clients_extra_data_gets_none(line):
         ('{"ledger": {"pay": {"amount": 1, "amount": 100}}}', "amount"),
         ('{"ledger": {"pay": {"id": "a"}, "pay": {"id": "b"}}}', "pay"),
         ('{"ledger": {"pay": {}}, "ledger": {"balance": {}}}', "ledger"),
-        ('{"ledger": {"pay_many": {"payees": {"2": 30, "2": 5}}}}', "2"),
     ],
 )
 def test_a_repeated_key_gets_a_warning(line, key):
@@ -59,3 +59,8 @@ def test_a_commit_and_a_refusal_both_carry_the_warning(tmp_path):
     assert (refusal["cause"], commit["verdict"]) == ("no-funds", "commit")
     for reply in (refusal, commit):
         assert "`id` has no effect outside the braces of `ledger`" in reply["warnings"]
+
+
+def test_a_repeated_payee_is_refused():
+    with pytest.raises(InvalidInput, match="'2' is given more than once"):
+        list_warnings('{"ledger": {"pay_many": {"payees": {"2": 30, "2": 5}}}}')

@@ -17,6 +17,7 @@ from tmesh.consensus.wire import Signer
 from tmesh.node.home import SWARM, Home
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.storage.checked_tables import compute_checksum
+from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import MayStillCommit
 from tmesh.support.errors import FileError
 
@@ -63,6 +64,8 @@ async def test_only_force_lets_a_node_go_on_without_the_blocks_that_it_has_finis
     assert "a coin may now be paid twice" in caplog.text
     async with running([folder]) as (node,):
         assert (await node.ledger.issue(1, "credit", timeout=10)).height == lost.height
+        with pytest.raises(InvalidInput, match="another block in its slot"):
+            await node.ledger.deposit(lost)
 
 
 @simulated
@@ -174,3 +177,49 @@ async def test_a_waiting_transfer_is_withdrawn_once_its_id_turns_out_to_be_paid(
             assert (await call).id == first.id
             await asyncio.sleep(2)
             assert await count_credit([payer, payee]) == [110, 30]
+
+
+@simulated
+async def test_a_backup_cannot_file_a_paid_transfer_under_another_id(tmp_path):
+    folders, backup, rent = await pay_after_a_backup(tmp_path)
+    with contextlib.closing(LedgerFile(Home(folders[0]).ledger, read_only=True)) as file:
+        call = file.find_call("rent")
+    with contextlib.closing(LedgerFile(backup)) as file:
+        file.write_call("next rent", call)
+        file.detach_log()
+    Client(folders[0]).ledger.restore(backup)
+    async with running(folders) as nodes:
+        assert (await nodes[0].ledger.pay(30, "credit", 3, id="next rent")).id != rent.id
+        assert await count_credit(nodes) == [40, 0, 0, 60]
+
+
+@simulated
+async def test_an_old_file_that_cannot_be_opened_stays(tmp_path, caplog):
+    (folder,), backup, _ = await pay_after_a_backup(tmp_path, 1)
+    path = Home(folder).ledger
+    path.write_bytes(damaged := b"s" + path.read_bytes()[1:])
+    with pytest.raises(FileError, match="`tmesh ledger restore` replaces it"):
+        await Node(folder).__aenter__()
+    Client(folder).ledger.restore(backup)
+    assert [file.read_bytes() for file in folder.glob("*.ledger-old-1")] == [damaged]
+    assert "it stays as" in caplog.text
+
+
+@simulated
+async def test_the_old_files_count_stays_if_the_journal_is_lost(tmp_path):
+    (folder,), backup, _ = await pay_after_a_backup(tmp_path, 1)
+    Home(folder).journal.unlink()
+    flip_bit(folder, "items", 4)
+    assert Client(folder).ledger.restore(backup) == {"": 1}
+    async with running([folder]) as (node,):
+        with pytest.raises(MayStillCommit):
+            await node.ledger.issue(1, "credit", timeout=10)
+
+
+@simulated
+async def test_force_forgets_no_block_of_earlier_members(tmp_path):
+    folders, backup, _ = await pay_after_a_backup(tmp_path)
+    certify_offline(folders, folders, None)
+    restore(folders[0], None)
+    with pytest.raises(InvalidInput, match="before the last change of members"):
+        Client(folders[0]).ledger.restore(backup, force=True)

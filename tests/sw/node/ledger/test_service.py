@@ -23,7 +23,7 @@ from tmesh.node.home import Home
 from tmesh.node.ledger import repairs
 from tmesh.node.storage.checked_tables import compute_checksum
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments import Cause, Output, Refused, Transfer
+from tmesh.payments import Cause, MayStillCommit, Output, Refused, Transfer
 from tmesh.support.errors import FileError
 
 pytestmark = pytest.mark.usefixtures("short_journals")
@@ -215,3 +215,51 @@ async def test_a_captured_team_that_keeps_a_coin_takes_no_final_answer(tmp_path,
         assert await node.ledger.lookup("unused") is None
         assert "stopped it" in (await node.ledger.balance()).warnings[0]
     assert "rebuilds" not in caplog.text
+
+
+@simulated
+async def test_the_alarm_of_a_waiting_payment_outlasts_its_timeout(tmp_path):
+    async with running(make_swarm(tmp_path, ledger=2)) as (node, *_):
+        split(0)
+        with pytest.raises(MayStillCommit):
+            await node.ledger.issue(1, "credit", id="late", timeout=1)
+        await asyncio.sleep(4)
+        assert read_metric(node, "oldest_wait_seconds") == pytest.approx(5)
+        split()
+        await node.ledger.issue(1, "credit", id="late")
+        assert read_metric(node, "oldest_wait_seconds") == 0
+
+
+@simulated
+async def test_a_team_that_withholds_the_block_of_a_receipt_blocks_no_payment(tmp_path):
+    """The payer is in no team, so it could pay in either."""
+    folders = make_swarm(tmp_path, 3, ledger=2, teams=list_teams(a=[0], b=[1]))
+    async with running(folders) as (liar, bank, payer):
+        await liar.ledger.issue(1, "tick")
+        await bank.ledger.issue(100, "credit", to=2)
+        await asyncio.sleep(2)
+        split(0)
+        await liar.ledger.issue(1, "tick")
+        gift = Output(liar.ledger.key, "dust", 1, payer.ledger.key, "a/")
+        await payer.ledger.deposit(await liar.ledger.submit(Transfer([], [gift], team="a/")))
+    split()
+    async with running(folders[1:]) as (bank, payer):
+        await payer.ledger.pay(1, "credit", 1, timeout=30)
+
+
+@simulated
+async def test_a_refusal_leaves_a_bare_name_that_another_payment_has_used(tmp_path):
+    async def judge(transfer, spent):
+        return float(transfer.memo != "bad")
+
+    async with running(make_swarm(tmp_path, ledger=2), judge) as (payer, bank, _, stranger):
+        for _ in range(2):
+            await bank.ledger.issue(50, "credit", to=0)
+        calls = (payer.ledger.pay(5, "credit", 2, memo=memo) for memo in ("bad", "good"))
+        refusal, _ = await asyncio.gather(*calls, return_exceptions=True)
+        assert refusal.cause == Cause.DISBELIEVED
+        await stranger.ledger.issue(50, "credit", to=0)
+        await asyncio.sleep(1)
+        assert (await payer.ledger.pay(5, "credit", 2)).transfer.outputs[
+            0
+        ].issuer == bank.ledger.key

@@ -313,13 +313,15 @@ class TroubledSwarm:
     def _commit_or_die(self, file, commit):
         """Kill a doomed node just before or just after a write."""
         machine = self.find_machine(file.owner)
+        if file._path.parent != machine.folder:  # a backup or a restore
+            return commit(file)
         if machine.is_doomed and machine.is_up and file._has_written and self.rng.random() < 0.4:
             if self.rng.random() < 0.5:
                 commit(file)
             machine.kill()
         if machine.is_killed:
             raise Killed
-        commit(file)
+        return commit(file)
 
 
 def _list_teams(agents_by_prefix):

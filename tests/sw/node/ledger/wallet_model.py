@@ -1,7 +1,7 @@
 """A seeded run of callers that pay through a troubled swarm, and of the oracle that judges them.
 
 The callers repeat their ids, also at the same time and with other arguments, and often give up.
-Meanwhile nodes are killed, the network splits, and the teams and members change. Once the swarm is
+Meanwhile nodes are killed or restored, the network splits, and the teams and members change. Once the swarm is
 calm again, each repeated call must end, and each member must be able to pay all that it has.
 
 `python -m tests.sw.node.ledger.wallet_model SEEDS [FIRST]` runs further seeds, and prints breaches.
@@ -12,6 +12,7 @@ import contextlib
 import itertools
 import logging
 import random
+import shutil
 import sys
 import tempfile
 import traceback
@@ -33,6 +34,9 @@ from tests.sw.node.ledger.wallet_oracle import (
 from tests.sw.node.swarms import InlineClock, now
 from tmesh import LinkError, merge
 from tmesh.consensus.wire import Signer
+from tmesh.node.home import Home
+from tmesh.node.ledger.offline import back_up_ledger
+from tmesh.node.ledger.restore import restore_ledger
 from tmesh.payments import MayStillCommit, Receipt, Refused, Transfer
 
 #: Two overlapping teams. Agent 5 is in neither.
@@ -92,6 +96,7 @@ class WalletRun:
         async with asyncio.TaskGroup() as callers:
             callers.create_task(self._change_members())
             callers.create_task(self._make_trouble(end))
+            callers.create_task(self._restore_nodes())
             while self._is_troubled(end):
                 self._start_invoices(callers)
                 await asyncio.sleep(self.rng.expovariate(3))
@@ -328,6 +333,30 @@ class WalletRun:
                 else:
                     victim.is_doomed = True
         swarm.calm_down()
+
+    async def _restore_nodes(self):
+        """Replace two nodes' files by backups, with and without `restore`.
+
+        With teams, only a node's newest backup keeps the order of its history, and its cursors.
+        """
+        swarm = self.swarm
+        for is_verified in True, False:
+            victim = self.rng.choice(swarm.members)
+            backup = swarm.place / "backups" / f"{victim.name} {is_verified}"
+            await victim.await_ledger()
+            back_up_ledger(victim.folder, backup)
+            await asyncio.sleep(self.rng.uniform(0.2, TROUBLE / 2))
+            await swarm.switch_off([victim])
+            if self.layout.teams:
+                back_up_ledger(victim.folder, backup)
+            for file in victim.folder.glob("*.ledger*"):
+                file.unlink()
+            if is_verified and not self.layout.teams:
+                restore_ledger(victim.folder, backup)
+            else:
+                shutil.copy(backup, Home(victim.folder).ledger)
+            swarm.held.remove(victim)
+            self.events["restore"] += 1
 
     async def _change_members(self):
         swarm = self.swarm
