@@ -1,8 +1,8 @@
 """A seeded run of callers that pay through a troubled swarm, and of the oracle that judges them.
 
 The callers repeat their ids, also at the same time and with other arguments, and often give up.
-Meanwhile nodes are killed or restored, the network splits, and the teams and members change. Once the swarm is
-calm again, each repeated call must end, and each member must be able to pay all that it has.
+Meanwhile nodes are killed or restored, the network splits, and the teams and members change. Once
+the swarm is calm, each repeated call must end, and each member must be able to pay all that it has.
 
 `python -m tests.sw.node.ledger.wallet_model SEEDS [FIRST]` runs further seeds, and prints breaches.
 """
