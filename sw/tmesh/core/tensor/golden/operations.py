@@ -11,6 +11,7 @@ from tmesh.core.tensor.golden.algebra import identity
 from tmesh.core.tensor.golden.fixed import evolve, square
 from tmesh.core.tensor.golden.kronecker import kron
 from tmesh.core.tensor.golden.mac import operator_mac
+from tmesh.core.tensor.golden.normalise import Normalised
 from tmesh.core.tensor.golden.partial_trace import partial_trace
 from tmesh.support.errors import InvalidInput
 
@@ -68,11 +69,7 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> Reply:
     )
     match opcode:
         case Opcode.EVOLVE | Opcode.SQUARE:
-            n = evolve(u, a, b, f) if opcode == Opcode.EVOLVE else square(a, f)
-            y = block_diagonal(n.states[..., 0, :, :, :], n.states[..., 1, :, :, :])
-            return dataclasses.replace(
-                blank, y=y, weight=n.weight, saturated=n.saturated, vanished=n.vanished
-            )
+            return reply_to_step(evolve(u, a, b, f) if opcode == Opcode.EVOLVE else square(a, f))
         case Opcode.KRON:
             y, saturated = kron(a, b, f, fine=False)
         case Opcode.CONJUGATE | Opcode.JOINT:
@@ -89,6 +86,13 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> Reply:
         case _:
             return _solve_eigensystem(opcode, x, f, blank)
     return dataclasses.replace(blank, y=y, saturated=saturated)
+
+
+def reply_to_step(step: Normalised) -> Reply:
+    """Return the reply that holds the two states of a `step`."""
+    y = block_diagonal(step.states[..., 0, :, :, :], step.states[..., 1, :, :, :])
+    no_values, no_entropy = np.zeros((*step.weight.shape, 4), np.int64), np.zeros_like(step.weight)
+    return Reply(y, step.weight, no_values, no_entropy, step.saturated, step.vanished)
 
 
 def check_operand(name: str, value: IntArray, f: int) -> IntArray:

@@ -52,13 +52,9 @@ def solve_with_steps(x: IntArray, *, vectors: bool) -> tuple[Spectrum, IntArray]
     steps, saturated = _iterate(a, v if vectors else v[:, :0], *STEPS[form.n])
     unconverged = ~_has_converged(a) & ~saturated
 
-    values = (a[0] * ~saturated).diagonal()[:, padding:].reshape(*lead, form.n)
-    ranks = np.argsort(values, axis=-1, kind="stable")
-    basis = None
-    if vectors:
-        unsorted = (v * ~saturated)[:, padding:, padding:].swapaxes(0, 3).reshape(x.shape)
-        basis = np.take_along_axis(unsorted, ranks[..., None, :, None], axis=-2)
-    spectrum = Spectrum(np.sort(values), basis, saturated.reshape(lead), unconverged.reshape(lead))
+    values = a[0].diagonal()[:, padding:].reshape(*lead, form.n)
+    basis = v[:, padding:, padding:].swapaxes(0, 3).reshape(x.shape) if vectors else None
+    spectrum = Spectrum(values, basis, saturated.reshape(lead), unconverged.reshape(lead)).sort()
     return spectrum, steps.reshape(lead)
 
 

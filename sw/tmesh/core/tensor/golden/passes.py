@@ -3,14 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
-from tmesh.core.tensor.commands import (
-    FRACTION,
-    PASS_BITS,
-    TRANSPOSED,
-    WIDTH,
-    Pass,
-    TileRun,
-)
+from tmesh.core.tensor.commands import FRACTION, PASS_BITS, TRANSPOSED, WIDTH, Pass, TileRun
 from tmesh.core.tensor.golden import joint, mac
 from tmesh.core.tensor.golden.normalise import normalise
 from tmesh.core.tensor.golden.partial_trace import partial_trace

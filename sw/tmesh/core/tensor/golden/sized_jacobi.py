@@ -98,16 +98,11 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
     unconverged = (norm.flag | (excess < -1) | (excess > 0)) & ~saturated
 
     def gather(words: list[_Word]) -> IntArray:
-        numbers = np.stack([word.number for word in words], axis=-1) >> form.guard_bits
-        return np.where(saturated[..., None], np.int64(0), numbers)
+        return np.stack([word.number for word in words], axis=-1) >> form.guard_bits
 
-    unsorted = gather(values)
-    ranks = np.argsort(unsorted, axis=-1, kind="stable")
-    basis = None
-    if vectors:
-        parts = [part for row in zip(*columns, strict=True) for entry in row for part in entry]
-        basis = np.take_along_axis(gather(parts).reshape(x.shape), ranks[..., None, :, None], -2)
-    return Spectrum(np.take_along_axis(unsorted, ranks, axis=-1), basis, saturated, unconverged)
+    parts = [part for row in zip(*columns, strict=True) for entry in row for part in entry]
+    basis = gather(parts).reshape(x.shape) if vectors else None
+    return Spectrum(gather(values), basis, saturated, unconverged).sort()
 
 
 @dataclasses.dataclass(frozen=True)
