@@ -20,7 +20,7 @@ from tmesh_robots.poses.trails.frontend.odometry import (
 )
 
 
-class Track(NamedTuple):
+class OdomPath(NamedTuple):
     """A robot's odometry as its `Trail` takes it: flat if the log is, and at the true scale."""
 
     times: FloatArray  #: they differ even in whole microseconds
@@ -71,7 +71,7 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     return texts, notes
 
 
-def list_tracks(log: TrailLog) -> list[Track]:
+def list_tracks(log: TrailLog) -> list[OdomPath]:
     """Return the track of each robot. Of several poses at one time, the last counts."""
     tracks = []
     for stamps, raw in log.collect_odometry():
@@ -80,11 +80,11 @@ def list_tracks(log: TrailLog) -> list[Track]:
         times, points = stamps[firsts], raw.translation[lasts] * [1, 1, not log.flat]
         scaled = points / (log.drift.known_scale if log.drift else 1)
         poses = RigidTransform.from_components(scaled, raw.rotation[lasts])
-        tracks.append(Track(times, poses, points - scaled, _find_jumps(times, poses, log.step)))
+        tracks.append(OdomPath(times, poses, points - scaled, _find_jumps(times, poses, log.step)))
     return tracks
 
 
-def correct_odometry(track: Track, fixes: Mapping[float, RigidTransform]) -> Iterator[Stretch]:
+def correct_odometry(track: OdomPath, fixes: Mapping[float, RigidTransform]) -> Iterator[Stretch]:
     """Yield each stretch that has a correction in `fixes`, whose keys are the ascending ticks.
 
     A tick publishes the newest pose, which thus gets exactly that tick's correction. If several
