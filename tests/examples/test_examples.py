@@ -43,7 +43,7 @@ def run_example(tmp_path, monkeypatch, capsys):
     def run(name, *arguments):
         monkeypatch.chdir(tmp_path)
         monkeypatch.setattr("asyncio.run", run_patiently)
-        monkeypatch.setattr("tmesh.node.sections_host.DEVICE_PATIENCE", PATIENCE)
+        monkeypatch.setattr("tmesh.node.host.voter.DEVICE_PATIENCE", PATIENCE)
         monkeypatch.setattr(sys, "argv", [name, *map(str, arguments)])
         names = runpy.run_path(str(EXAMPLES / name), run_name="__main__")
         return SimpleNamespace(**names, printed=capsys.readouterr().out)

@@ -276,16 +276,17 @@ WHOLE_INPUTS = ["envelope", "control line", "line of a stream"]
 def test_hostile_bytes_raise_only_declared_errors_and_stop_no_node(bench, name):
     (valid, read), host = bench.list_targets()[name], bench.node._host
     declared = [InvalidInput] if name in PARSERS else []
+    transfer = host.runtime.membership.transfer
 
     def try_input(data):
-        host._membership.transfer._downloads.clear()  # a finished download ignores further parts
+        transfer._downloads.clear()  # a finished download ignores further parts
         with limited(), contextlib.suppress(*declared):
             read(data)
 
-    refused = host.describe_agent()["refused"]
+    refused = host.describe()["refused"]
     for data in valid:
         read(data)
-    assert host.describe_agent()["refused"] == refused
+    assert host.describe()["refused"] == refused
     odd = [mutant for data in valid for mutant in list_odd_encodings(data)]
     for data in [*BOMBS.values(), *(odd if "TMESH_FUZZ" in os.environ else ())]:
         try_input(data)

@@ -232,12 +232,12 @@ class Run:
             await node.wait()
             machine.has_left = not node.succeeded
         except Exception:
-            node._host.archive._new.clear()  # kill -9 leaves no time to write them
+            node._host.runtime.archive._new.clear()  # kill -9 leaves no time to write them
             raise
         finally:
             user.cancel()
             machine.node = None
-            for agent in () if machine.fault else node._host.describe_agent()["excluded"]:
+            for agent in () if machine.fault else node._host.describe()["excluded"]:
                 self.happened["exclusion"] += 1
                 if swarm.genesis.keys[agent] not in self.oracle.faulty:
                     self.breaches.append(f"excluded: honest agent {agent}")

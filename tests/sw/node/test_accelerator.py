@@ -45,7 +45,7 @@ def run_swarm(folders, device, work, config="default"):
             await work(*nodes)
 
     # The modelled board is slow, and its jobs must not count as overdue.
-    with mock.patch("tmesh.node.sections_host.DEVICE_PATIENCE", PATIENCE):
+    with mock.patch("tmesh.node.host.voter.DEVICE_PATIENCE", PATIENCE):
         run_patiently(run())
 
 
@@ -93,7 +93,7 @@ def test_a_node_starts_without_its_board_and_never_waits_for_it(tmp_path, caplog
     async def work(node):
         assert node.status()["device"] == "model"
         # A job that waited for the board would now outlast the test's limit.
-        with node._host.accelerator._lock:
+        with node._host.runtime.accelerator._lock:
             assert [await decide(node) for _ in range(3)] == [(0, 1), (0, 2), (0, 3)]
         board.is_silent = False
         await wait_for_problem(node, None)

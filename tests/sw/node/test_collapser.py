@@ -44,7 +44,7 @@ def slow_down(monkeypatch, find_seconds):
 
 def give_device(node, monkeypatch, seconds):
     """Let a node use a device that takes `seconds[0]` for a job. The model takes 1 ms."""
-    accelerator = node._host.accelerator
+    accelerator = node._host.runtime.accelerator
     monkeypatch.setattr(accelerator, "is_wanted", True)
     monkeypatch.setattr(accelerator, "device", open_model())
     return slow_down(monkeypatch, lambda f: seconds[0] if f == accelerator.run else 0.001)
@@ -73,10 +73,10 @@ async def test_members_get_equal_time_of_the_device_and_ended_slots_get_none(tmp
         slow_down(monkeypatch, lambda call: 0.5 if names[call.args[0].token] == "slow" else 0.2)
         order = []
         lane = CollapseQueue(
-            lambda token, _: order.append(names[token]), node._host._list_payers, 30
+            lambda token, _: order.append(names[token]), node._host.voter._list_payers, 30
         )
         for token in (Slot("ended").id, *names):
-            node._host._collapser.submit(lane, token, make_job(token))
+            node._host.voter.collapser.submit(lane, token, make_job(token))
         await asyncio.sleep(5)
     assert order == ["slow", "quick", "quick", "quick", "slow", "quick", "slow", "slow"]
 
@@ -111,7 +111,7 @@ async def test_ticks_go_on_beside_a_hung_device_and_return_to_it(tmp_path, monke
                     break
             assert (await node.decide("wind", WIND)).value == pytest.approx([0, 0.6, 0.8], abs=1e-3)
             assert (times[0] < 1.3, len(times) >= 36, now() < start + 5.2) == (True, True, True)
-            assert calls.count(node._host.accelerator.run) == 1
+            assert calls.count(node._host.runtime.accelerator.run) == 1
             assert node.status()["fallbacks"]["outage"] > 36
             seconds[0] = 0.001
             await asyncio.sleep(57)
@@ -148,7 +148,9 @@ async def test_a_failed_collapse_stops_the_node(tmp_path, monkeypatch):
     async with running(make_swarm(tmp_path, 1)) as (node,):
         failed = asyncio.get_running_loop().create_future()
         failed.set_exception(MemoryError())
-        monkeypatch.setattr(node._host._loop, "run_in_executor", mock.Mock(return_value=failed))
+        monkeypatch.setattr(
+            node._host.runtime.loop, "run_in_executor", mock.Mock(return_value=failed)
+        )
         with pytest.raises(LinkError):
             await node.decide("wind", WIND)
         with pytest.raises(MemoryError):
@@ -161,11 +163,15 @@ async def test_a_tensor_engine_takes_a_job_whichever_kind_wins(tmp_path, monkeyp
     rivals = [tmesh.Transaction(name, 0.7) for name in "abc"]
     async with running(make_swarm(tmp_path, 1)) as (node,):
         with monkeypatch.context() as patch:
-            patch.setattr(node._host.accelerator, "is_wanted", True)
-            patch.setattr(node._host.accelerator, "device", tmesh.open_core("model", ENGINE))
+            patch.setattr(node._host.runtime.accelerator, "is_wanted", True)
+            patch.setattr(
+                node._host.runtime.accelerator, "device", tmesh.open_core("model", ENGINE)
+            )
             for jobs, evidence in enumerate([rivals[:1] * 5, rivals + EVIDENCE["attitude"][:2]], 1):
                 reports = {i: encode_evidence(own, i) for i, own in enumerate(evidence)}
-                fused = node._host.accelerator.run(partial(tmesh.fusion.collapse, reports, 5, 1))
+                fused = node._host.runtime.accelerator.run(
+                    partial(tmesh.fusion.collapse, reports, 5, 1)
+                )
                 assert fused.verdict == tmesh.fuse(evidence).verdict
                 assert node.status()["device_jobs"] == jobs
                 assert node.status()["fallbacks"]["unsupported"] == 0

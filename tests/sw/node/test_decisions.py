@@ -234,8 +234,9 @@ async def test_many_decisions_at_once_end_and_leave_nothing_behind(tmp_path):
         assert [results[0].value[0] for results in await asyncio.gather(*calls)] == list(range(48))
         await asyncio.sleep(2)
         host = nodes[0]._host
-        assert (host.agent.instances, host.agent.certificates, list(host._records)) == ({}, {}, [])
-        assert not host._news._subscriptions
+        assert (host.agent.instances, host.agent.certificates) == ({}, {})
+        assert list(host.runtime.records) == []
+        assert not host.certificates.news._subscriptions
 
 
 @simulated

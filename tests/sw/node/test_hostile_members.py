@@ -121,7 +121,9 @@ async def test_the_next_number_leaves_no_gap_after_many_slots_that_the_caller_mi
 async def test_a_member_that_returns_again_and_again_keeps_nobody_from_catching_up(tmp_path):
     async with running(make_swarm(tmp_path)) as (node, *_):
         peers, asked = node._transport.exchange.peers, set()
-        with mock.patch.object(node._host, "_send_catch_up", lambda station, _: asked.add(station)):
+        with mock.patch.object(
+            node._host.certificates, "send", lambda station, _: asked.add(station)
+        ):
             for _ in range(40):
                 peers[1].returned = True
                 await asyncio.sleep(0.1)
@@ -160,10 +162,10 @@ async def test_the_time_that_a_node_was_off_ages_its_belief(tmp_path, off, is_ke
     node = tmesh.Node(folders[0])
     node.believe("pad", "west", max_age=60)
     async with node:
-        assert Slot("pad") in node._host.beliefs
+        assert Slot("pad") in node._host.runtime.beliefs
     with mock.patch.object(time, "time", return_value=time.time() + off):
         async with node:
-            assert (Slot("pad") in node._host.beliefs) == is_kept
+            assert (Slot("pad") in node._host.runtime.beliefs) == is_kept
 
 
 @pytest.mark.parametrize(
@@ -260,7 +262,7 @@ async def test_a_lying_team_of_one_gets_nothing_into_the_seals_of_the_swarm(tmp_
                 finals = [forge(number, Act.COMMIT) for number in range(9, 18)]
                 deliver(node, Subject.CATCH_UP, [1, int(catch_up.MessageKind.CERTIFICATES), finals])
             assert (await decide_all(nodes, "pad", EAST, generation))[0].value == "east"
-            heritage = nodes[0]._host._membership.heritage
+            heritage = nodes[0]._host.runtime.membership.heritage
             assert (heritage.list_locks(), nodes[0].status()["refused"]) == ([], 0)
         if not generation:
             certify_offline(folders, folders, None)

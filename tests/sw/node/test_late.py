@@ -15,7 +15,7 @@ async def decide_behind_a_slow_neighbour(place):
         for node in nodes[:6]:
             node.believe("pad", Point([node.agent]))
         for node in nodes[5:]:
-            node._host._collapser.submit = mock.Mock()
+            node._host.voter.collapser.submit = mock.Mock()
         return await nodes[6].decide("pad", Point([6]), "next")
 
 

@@ -15,8 +15,9 @@ from tmesh.consensus.finality import Act, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.fusion import Value
-from tmesh.node import catch_up, host
+from tmesh.node import catch_up
 from tmesh.node.home import Home
+from tmesh.node.host import pulses
 from tmesh.node.members import Swarm, check_sendable
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.reach import Reach
@@ -200,8 +201,8 @@ async def test_a_node_catches_up_with_full_messages_of_certificates(tmp_path):
     certificates = certify(folders, range(catch_up.WANTED + 1))
     async with running(folders[:1]) as (holder,):
         for certificate in certificates:
-            holder._host.archive.add(certificate)
-        holder._host.archive.write()
+            holder._host.runtime.archive.add(certificate)
+        holder._host.runtime.archive.write()
         async with running(folders[1:2]) as (node,):
             await asyncio.sleep(1)
             assert (node.status()["certificates"], node.status()["refused"]) == (513, 0)
@@ -211,4 +212,4 @@ def test_the_pulse_of_a_node_that_reaches_a_large_swarm_fits_its_bound():
     reach = Reach(agents := 70_000)
     reach.merge([[agent, 2**17, 2**16] for agent in range(agents)], now=2**14, neighbours=1)
     pulse = cbor2.dumps([reach.list_reachable(2**14), [bytes(16)] * 3])
-    assert 12 * agents < len(pulse) <= host._PULSE_BYTES + host._ENTRY_BYTES * agents
+    assert 12 * agents < len(pulse) <= pulses._PULSE_BYTES + pulses._ENTRY_BYTES * agents

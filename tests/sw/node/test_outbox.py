@@ -17,26 +17,26 @@ RECORDS = [b"a" * 40, b"b" * 40]
 @simulated
 async def test_the_messages_of_a_turn_leave_in_order_after_a_single_write(tmp_path):
     async with running(make_swarm(tmp_path, 1)) as (node,):
-        host, sent = node._host, []
-        host._send_gossip = lambda *message: sent.append((*message, stored(host.home.journal)))
+        host, path, sent = node._host, node._home.journal, []
+        host.voter.gossip.send = lambda *message: sent.append((*message, stored(path)))
         host.act([Persist(RECORDS[0]), Send(2, b"first")])
         host.act([Persist(RECORDS[1]), Send(1, b"second")])
         await asyncio.sleep(0)
         host.act([Send(1, b"next")])
         await asyncio.sleep(0)
         assert sent == [(2, b"first", RECORDS), (1, b"second", RECORDS), (1, b"next", RECORDS)]
-        assert len(journal.stored(host.home.journal)) == 1
+        assert len(journal.stored(path)) == 1
 
 
 @simulated
 async def test_a_failed_write_stops_the_host_before_it_sends(tmp_path):
     async with running(make_swarm(tmp_path, 1)) as (node,):
         host = node._host
-        host._send_gossip = mock.Mock()
+        host.voter.gossip.send = mock.Mock()
         with mock.patch.object(os, "fsync", side_effect=OSError(errno.ENOSPC, "disk full")):
             host.act([Persist(RECORDS[0]), Send(1, b"vote")])
             await asyncio.sleep(0)
         host.act([Send(1, b"later")])
         await asyncio.sleep(2)
         assert host.stopped.exception().errno == errno.ENOSPC
-        host._send_gossip.assert_not_called()
+        host.voter.gossip.send.assert_not_called()

@@ -42,7 +42,7 @@ async def test_a_wrong_year_ends_only_the_beliefs_with_an_age(tmp_path, date):
     with mock.patch.object(time, "time", return_value=TODAY + 60):
         async with running(folders) as (node,):
             node.believe("fleeting after", WEST, max_age=600)
-            beliefs = node._host.beliefs
+            beliefs = node._host.runtime.beliefs
             for name in ("lasting before", "lasting during", "fleeting after"):
                 assert Slot(name) in beliefs
             for name in ("fleeting before", "fleeting during"):

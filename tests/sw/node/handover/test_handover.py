@@ -155,7 +155,7 @@ async def test_a_member_cannot_use_up_the_reserved_slot(tmp_path):
     folders = make_swarm(tmp_path)
     async with running(folders) as nodes:
         rogue = nodes[3]._host
-        rogue.act(rogue.agent.open(name_reserved_slot(rogue.swarm.genesis), "0" * 64))
+        rogue.act(rogue.agent.open(name_reserved_slot(rogue.runtime.swarm.genesis), "0" * 64))
         await asyncio.sleep(10)
         assert nodes[0].status()["open"] == []
         await change_members(nodes[:3], folders[:3])

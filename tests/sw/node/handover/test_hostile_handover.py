@@ -41,8 +41,8 @@ def deliver(node, subject, body):
     """Give a node a message of station 1, and return its answers."""
     host = node._host
     data = body if isinstance(body, bytes) else cbor2.dumps(body)
-    with mock.patch.object(host.messenger, "send") as send:
-        host.read(1, Envelope(subject, host.swarm.generation, data).encode())
+    with mock.patch.object(host.runtime.messenger, "send") as send:
+        host.read(1, Envelope(subject, host.runtime.swarm.generation, data).encode())
     assert not host.stopped.done()
     return [call.args[1] for call in send.call_args_list]
 
@@ -179,7 +179,7 @@ async def test_a_lone_decider_keeps_its_value_across_a_kill(tmp_path):
     async with running(folders) as (node,):
         await node.decide("meet", tmesh.Point([1]))
         node._host.stop(None)
-        node._host.archive._new.clear()
+        node._host.runtime.archive._new.clear()
     async with running(folders) as (node,):
         assert (await node.decide("meet", tmesh.Point([2]))).value == [1]
 

@@ -116,7 +116,7 @@ async def test_an_existing_swarm_gets_a_ledger_whose_slots_a_liar_had_spent(tmp_
     with monkeypatch.context() as patch:  # earlier releases take it for an ordinary slot
         patch.setattr(Slot, "is_of_ledger", False)
         async with running(folders) as nodes:
-            await nodes[3]._host.decide(name_slot("", 0), EAST)
+            await nodes[3]._host.decisions.decide(name_slot("", 0), EAST)
             await asyncio.sleep(2)
     async with running(folders) as nodes:
         await decide_all(nodes, "pad", EAST)
@@ -131,7 +131,7 @@ async def test_an_existing_swarm_gets_a_ledger_whose_slots_a_liar_had_spent(tmp_
 @simulated
 async def test_a_swarm_without_a_ledger_refuses_its_slots_and_its_reports(tmp_path):
     async with running(swarms.make_swarm(tmp_path, 1)) as (node,):
-        membership = node._host._membership
+        membership = node._host.runtime.membership
         assert not membership.admits_slot(name_slot("", 0))
         assert not membership.admits_report(Slot("pad"), bytes([131]))
 

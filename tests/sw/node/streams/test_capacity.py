@@ -97,7 +97,7 @@ def test_the_socket_a_recording_and_verify_take_the_largest_value(tmp_path, star
 async def test_only_a_stream_may_send_a_bulk_message(tmp_path, monkeypatch):
     async with running(make_swarm(tmp_path, 2)) as (node, _):
         heard = []
-        monkeypatch.setattr(node._host, "_hear_member", lambda *call: heard.append(call[1]))
+        monkeypatch.setattr(node._host.voter, "receive", lambda *call: heard.append(call[1]))
         for subject in (Subject.GOSSIP, Subject.STREAM):
             node._host.read(1, Envelope(subject, 0, bytes(LARGEST)).encode())
-        assert (heard, node._host.refused) == ([Subject.STREAM], 1)
+        assert (heard, node._host.runtime.refused) == ([Subject.STREAM], 1)

@@ -27,7 +27,7 @@ async def test_dropped_handles_end_their_streams_and_make_room_for_others(tmp_pa
         node.stream("kept", 10)
         assert {"kept", "dropped 19"} <= set(list_streams(node))
         await asyncio.sleep(0.15)
-        assert list(node._host.streams.agent.trackers) == [kept.name.id]
+        assert list(node._host.voter.streams.agent.trackers) == [kept.name.id]
         assert (await anext(kept)).number == 1
         del kept
         await asyncio.sleep(0)

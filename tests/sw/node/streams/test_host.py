@@ -59,7 +59,7 @@ async def test_a_byzantine_node_attacks_streams_too(tmp_path, kind):
     with (folder / SETTINGS).open("a") as settings:
         settings.write(f'byzantine = "{kind}"\n')
     async with tmesh.Node(folder) as node:
-        assert type(node._host.streams.agent) is STREAM_LIARS[kind]
+        assert type(node._host.voter.streams.agent) is STREAM_LIARS[kind]
 
 
 @pytest.mark.parametrize("stating", [[0, 1], [1]], ids=["own trail", "a neighbour's trail"])
@@ -70,7 +70,7 @@ async def test_only_a_stream_of_trails_pauses_while_the_node_compiles(
     monkeypatch.setattr(collapser, "_fuse", lambda *_: Fused(EAST, 0, {}))
     async with running(make_swarm(tmp_path, 2)) as nodes:
         loop, compiled = asyncio.get_running_loop(), asyncio.Future()
-        kernels = [node._host._collapser.kernels["trail"] for node in nodes]
+        kernels = [node._host.voter.collapser.kernels["trail"] for node in nodes]
         kernels[1].is_ready = True
         kernels[0].start = lambda: None
         trails = [node.stream("where", 10, max_age=60) for node in nodes]
@@ -131,14 +131,14 @@ async def test_a_closed_stream_keeps_its_end_and_wakes_its_node_no_more(tmp_path
         with node.stream("pad", 10) as stream:
             await asyncio.sleep(0.35)
         await asyncio.sleep(2)
-        assert node._host.streams._alarm is None
+        assert node._host.voter.streams._alarm is None
     assert [tick async for tick in stream] == []
 
 
 @simulated
 async def test_a_quicker_stream_replaces_the_alarm_of_a_slower_one(tmp_path):
     async with running(make_swarm(tmp_path, 1)) as [node]:
-        slow, host = node.stream("slow", 0.1), node._host.streams
+        slow, host = node.stream("slow", 0.1), node._host.voter.streams
         await asyncio.sleep(1)
         alarm, start, quick = host._alarm, now(), node.stream("quick", 10)
         assert alarm.cancelled()
