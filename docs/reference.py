@@ -1,20 +1,21 @@
-"""Writes the reference pages that come from the code: commands, keys of files, ports and blocks.
+"""Writes the parts of the manual that come from the code, or from stored measurements.
 
-`make docs` runs it. A test fails while a page differs from the code.
+`make docs` runs it. A test fails while a page differs from them.
 """
 
-import inspect
 import json
-from collections import defaultdict
+import re
+import runpy
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 from pydantic.fields import FieldInfo
-from typer.main import get_command
 
-from tmesh.cli import app
 from tmesh.consensus.genesis import SectionRules
+from tmesh.core.config import CONFIGS
+from tmesh.core.tensor.golden.parallel_jacobi import STEPS
+from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
@@ -27,12 +28,14 @@ from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
-from tmesh_hw import tensor
-from tmesh_hw.ip import package
+from tmesh_hw.ip.routed import read_routed
+from tmesh_hw.ip.sized_sheet import count_port_cycles
+
+DOCS = Path(__file__).parent
 
 #: Tables of a scenario file by the titles of their sections.
 TABLES = {
-    "Keys": Scenario,
+    "Keys of a scenario": Scenario,
     "Table [question]": Question,
     "Table [rules]": SectionRules,
     "Table [teams]": TeamSettings,
@@ -43,123 +46,90 @@ TABLES = {
     "Tables [[reboots]]": Reboot,
 }
 
-#: The blocks of the library's page, each with the file of its golden model.
-BLOCKS = {
-    tensor.TensorStep: "fixed.py",
-    tensor.TensorKronecker: "kronecker.py",
-    tensor.TensorMac: "mac.py",
-    tensor.TensorPartialTrace: "partial_trace.py",
-    tensor.TensorJacobi: "jacobi.py",
-}
-
 #: These keys are only hashed into a swarm's id, so no page offers them.
 WITHOUT_EFFECT = {(SectionRules, name) for name in ("f", "arithmetic", "hashed_proposals")}
 
-
-def commands() -> Iterator[str]:
-    """A section for each command, with its options."""
-    yield "# Commands\n"
-    yield "`tmesh COMMAND --help` prints the text of this page, and also the options of `measure`."
-    yield "`tmesh --version` prints the installed version. Defaults stand in"
-    yield "parentheses, and [another page](errors.md) lists the exit statuses."
-    found = list[tuple[str, Any]]()
-    root: Any = get_command(app)
-    for name in root.list_commands(None):
-        command = root.commands[name]
-        listed = command.list_commands(None) if hasattr(command, "commands") else []
-        found += [(f"{name} {one}", command.commands[one]) for one in listed] or [(name, command)]
-    first_uses = dict[str, str]()
-    for name, command in found:
-        yield f"\n## tmesh {name}\n\n{command.help}"
-        if name.split()[0] != "measure":
-            yield ""
-            yield from _list_options(name, command, first_uses)
+_README_TABLE = re.compile(r"^\| design \| target \| result \|\n(?:\|.*\n)+", re.MULTILINE)
 
 
-def _list_options(name: str, command: Any, first_uses: dict[str, str]) -> Iterator[str]:
-    """A line for each option. Subcommands of `node` refer to the first that has the same line."""
-    repeated = defaultdict[str, list[str]](list)
-    for option in command.params:
-        if option.name == "help" or getattr(option, "hidden", False):
-            continue
-        label = ", ".join(option.opts) if option.opts[0].startswith("-") else option.opts[0].upper()
-        has_default = option.default not in (None, "") and option.default is not False
-        shown = f" ({option.default})" if has_default else ""
-        line = f"- `{label}`{shown}: {getattr(option, 'help', None) or ''}"
-        is_shared = name.startswith("node ") and label not in ("FOLDER", "RESOURCE")
-        if is_shared and first_uses.setdefault(line, name) != name:
-            repeated[first_uses[line]].append(f"`{label}`")
-        else:
-            yield line
-    for first, labels in repeated.items():
-        yield f"- {', '.join(labels)}: as for `tmesh {first}`."
-
-
-def keys() -> Iterator[str]:
-    """A section for each table of a scenario file, with its keys."""
-    yield "# Scenario files\n"
-    yield "A scenario is a TOML file for `tmesh run FILE`. Defaults are in parentheses."
-    yield "A wrong key or value ends the run with one line that names it.\n"
-    yield '```toml\nagents = 20\nchannel = "wifi"\nmajority = 1.0\nbyzantine = { evidence = 3 }\n'
-    yield '[question]\nkind = "transaction"\n\n[topology]\nradius = 0.6\n```'
-    for title, table in TABLES.items():
-        yield f"\n## {title}\n\n{_flowing(table.__doc__)}\n"
-        yield from _fields(table)
-
-
-def node() -> Iterator[str]:
-    """The keys of a node's settings."""
-    yield "# Settings of a node\n"
-    yield "`tmesh node init` writes the file `node.toml` into the node's folder."
-    yield "A wrong key or value ends `tmesh node start` with one line that names it.\n"
+def describe_settings() -> Iterator[str]:
+    """Yield the lines of the page with the keys of nodes, scenarios and campaigns."""
+    yield "# Settings\n"
+    yield "Nodes, scenarios and campaigns have their settings in TOML files. Defaults stand in"
+    yield "parentheses. A wrong key or value ends the command with one line that names it.\n"
+    yield "## A node\n"
+    yield "`tmesh node init` writes the file `node.toml` into the node's folder.\n"
     yield from _fields(NodeSettings)
+    yield "\n## A scenario\n"
+    yield "A scenario is a file for [`tmesh run FILE`](simulator.md). It has at most 1 MiB,"
+    yield "16,384 agents, 8,388,608 links and 64 questions. The table `[rules]` has the same keys"
+    yield "as the file of `tmesh genesis --rules`."
+    for title, table in TABLES.items():
+        yield f"\n### {title}\n\n{_flowing(table.__doc__)}\n"
+        yield from _fields(table)
+    yield from _describe_campaign()
 
 
-def campaign() -> Iterator[str]:
-    """The keys of a campaign file."""
-    yield "# Campaign files\n"
-    yield "A campaign file is a TOML file for [`tmesh campaign`](../protocol/campaigns.md).\n"
+def _describe_campaign() -> Iterator[str]:
+    yield "\n## A campaign\n"
+    yield "A campaign is a file for [`tmesh campaign`](simulator.md#campaigns). Like a testnet,"
+    yield "it has at most 1,024 processes.\n"
     yield from _fields(Study)
-    yield "\n## Results\n"
-    yield "A line of the results has the varied values, `seed`, and these columns:\n"
+    yield "\nA line of its results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
-    yield "\n`followed` means that"
-    yield "every answer with a truth is [right](../protocol/simulator.md#questions)."
-    yield "Each question adds these"
-    yield "columns. Those of `[question.then]` begin with `then.`, such as `then.error`:\n"
+    yield "\nWith a question, `followed` means that every answer with a truth is right. Each"
+    yield "question adds these columns, and those of `[question.then]` begin with `then.`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
-    yield "\nA [transaction](../transactions.md) also adds these:\n"
+    yield "\nA transaction also adds these:\n"
     yield from (f"- `{name}`: {text}." for name, text in TRANSACTION_METRICS.items())
-    yield "\nWith [`[payments]`](../swarm.md#a-ledger), `decided` means that the ledgers are"
-    yield "at rest, `followed` that no occupied pad was leased, and `split` that honest agents"
-    yield "merge to different digests. The columns of a question give way to these:\n"
+    yield "\nWith `[payments]`, `decided` means that the ledgers are at rest, `followed` that no"
+    yield "occupied pad was leased, and `split` that honest agents merge to different digests."
+    yield "The columns of a question give way to these:\n"
     yield from (f"- `{name}`: {text}." for name, text in PAYMENT_METRICS.items())
 
 
-def ports() -> Iterator[str]:
-    """The tables of the exported engine."""
-    yield "# Parameters, ports and registers\n"
-    yield "These belong to [the exported engine](../ip.md#the-engine). The parameters are the"
-    yield "fields of `tmesh.CoreConfig`. `tmesh verilog --tables` prints the same tables.\n"
-    yield package.tables()
+def describe_results() -> Iterator[str]:
+    """Yield the rows of the README's table."""
+    yield "| design | target | result |\n|---|---|---|"
+    board = {row["board"]: row for row in _read_json("boards.json")}["ecpix5-tensor"]
+    clocks, mhz = CONFIGS["ecpix5-tensor"].tensor_interval, board["mhz"]
+    rate = f"one step every {clocks} clocks, or {1e3 * clocks / mhz:.3g} ns"
+    yield f"| the step, in the large engine | FPGA ECP5 85F at {mhz:g} MHz | {rate} |"
+    solvers = {
+        "8×8 eigenproblem with vectors": (read_routed("ecp5")["parallel-jacobi n=8"], STEPS[8]),
+        "the same without multipliers": (read_routed()["tensor-jacobi n=8"], ()),
+    }
+    for design, (row, steps) in solvers.items():
+        cycles = count_port_cycles(JacobiForm(8, 16, True), 1, steps=max(steps, default=None))
+        size = f"{row['lut']:,} LUTs" + (f" and {row['dsp']} multipliers" if row["dsp"] else "")
+        latency = f"latency of at most {cycles.latency / row['mhz']:.1f} µs"
+        yield f"| {design} | ECP5 at {row['mhz']} MHz, {size} | {latency} |"
+    die = _find_row("tmesh measure asic --routed --margins", "`tensor-step interval=16`")
+    process = f"{die['die, mm²']} mm² in IHP's open 130 nm process"
+    corners = f"{die['MHz, slow']} MHz at the slow corner, {die['MHz, typical']} MHz typically"
+    yield f"| ASIC layout of a step that takes 16 clocks | {process} | {corners} |"
+    engine = "tmesh measure speedup --part engine --picture docs/roofline.svg"
+    tuned = _find_row(engine, "a step on separate pairs")["C, ns"]
+    processor = _read_json("tables.json")[engine]["processor"]
+    design = "for comparison, the step in tuned float32 C"
+    yield f"| {design} | one core of an {processor} | {tuned} ns |"
 
 
-def library() -> Iterator[str]:
-    """The page of the Amaranth library as it stands, but with the present docstrings at its end."""
-    text = Path(__file__).with_name("library.md").read_text(encoding="utf-8")
-    yield "".join(text.partition("## The blocks\n")[:2])
-    yield "Import them from `tmesh_hw.tensor`. Each block's method `model` gives its exact bits."
-    yield "Parameters are passed by keyword, and those without a default are required."
-    for block, model in BLOCKS.items():
-        file = f"{block.__module__.rpartition('.')[2]}.py"
-        signature = str(inspect.signature(block.__init__)).replace("self, ", "")
-        signature = signature.removesuffix(" -> None")
-        yield f"\n### {block.__name__}\n"
-        yield f"`{block.__name__}{signature}`\n"
-        yield f"- Source: [`{file}`](../hw/tmesh_hw/tensor/{file})"
-        yield f"- Golden model: [`{model}`](../sw/tmesh/core/tensor/golden/{model})"
-        yield f"- cocotb bench: [`{file}`](../sim/tmesh_sim/benches/tensor/{file})\n"
-        yield f"```text\n{inspect.getdoc(block)}\n```"
+def _find_row(command: str, label: str) -> dict[str, str]:
+    """Return the cells of a stored row, by the titles of the command's first table."""
+    titles, *rows = (
+        row.strip("| ").split(" | ") for row in _read_json("tables.json")[command]["rows"]
+    )
+    return dict(zip(titles, next(row for row in rows if row[0] == label), strict=True))
+
+
+def _read_json(name: str) -> Any:
+    return json.loads((DOCS / name).read_text(encoding="utf-8"))
+
+
+def _render_readme() -> str:
+    text = (DOCS.parent / "README.md").read_text(encoding="utf-8")
+    return _README_TABLE.sub(lambda _: "\n".join(describe_results()) + "\n", text)
 
 
 def _fields(table: type[Settings]) -> Iterator[str]:
@@ -179,24 +149,13 @@ def _default(field: FieldInfo) -> str:
     return f" (`{json.dumps(field.default)}`)" if plain else ""
 
 
-#: Generators of pages by their paths from docs/reference.
-PAGES: dict[str, Callable[[], Iterator[str]]] = {
-    "commands.md": commands,
-    "scenario.md": keys,
-    "node.md": node,
-    "campaign.md": campaign,
-    "ports.md": ports,
-    "../library.md": library,
+#: The function that returns each page's text, by the page's path from `DOCS`.
+PAGES: dict[str, Callable[[], str]] = {
+    "settings.md": lambda: "\n".join(describe_settings()) + "\n",
+    "engine-interface.md": runpy.run_path(str(DOCS / "engine_interface.py"))["render_page"],
+    "../README.md": _render_readme,
 }
 
-
-def page(name: str) -> str:
-    """The text of a page."""
-    return "\n".join(PAGES[name]()) + "\n"
-
-
 if __name__ == "__main__":
-    for name in PAGES:
-        Path(__file__).with_name("reference").joinpath(name).write_text(
-            page(name), encoding="utf-8"
-        )
+    for name, render in PAGES.items():
+        (DOCS / name).write_text(render(), encoding="utf-8")

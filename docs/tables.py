@@ -106,8 +106,8 @@ def strip_figures(row: str) -> str:
 
 
 def list_pages(docs: Path) -> Iterator[Path]:
-    """Yield all pages with measured tables, that of the examples among them."""
-    for page in sorted([*docs.rglob("*.md"), *docs.parent.glob("examples/*.md")]):
+    """Yield all pages with measured tables, also those of the extras' manuals."""
+    for page in sorted([*docs.glob("*.md"), *docs.parent.glob("extras/*/docs/*.md")]):
         if TABLE.search(page.read_text(encoding="utf-8")):
             yield page
 
