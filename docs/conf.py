@@ -1,6 +1,9 @@
 """Sphinx: how the pages become a site (`make docs`)."""
 
+import re
 from importlib import metadata
+
+from sphinx.application import Sphinx
 
 # Sphinx reads every name of this module as a setting: an imported function `version` would be one.
 project, author = "T-MESH", "The T-MESH authors"
@@ -21,3 +24,13 @@ autosummary_generate = False  # it only tabulates the members of `TensorEngine`
 autodoc_member_order = "bysource"
 autodoc_typehints = "none"  # signatures have shapes in the text
 suppress_warnings = ["myst.header"]
+
+
+def offer_outside_pages(_app: Sphinx, _name: str, source: list[str]) -> None:
+    """Turn each link to a page outside the manual, such as SECURITY.md, into a download."""
+    source[0] = re.sub(r"\]\((\.\./[\w/-]+\.md)[^)]*\)", r"](path:\1)", source[0])
+
+
+def setup(app: Sphinx) -> None:
+    """Sphinx calls this function at its start."""
+    app.connect("source-read", offer_outside_pages)

@@ -1,11 +1,11 @@
 """The documentation runs, and names only things that exist."""
 
+import ast
 import doctest
 import importlib
 import json
 import re
 import runpy
-import subprocess
 import sys
 from importlib import metadata
 from pathlib import Path
@@ -28,45 +28,38 @@ from tmesh_hw.tensor.level_memory import LEVEL
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
-PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "sw/**/*.md", "extras/**/*.md")
+PATTERNS = ("*.md", "docs/*.md", "examples/*.md", "sw/**/*.md", "extras/**/*.md")
 PAGES = [page for pattern in PATTERNS for page in sorted(ROOT.glob(pattern))]
 TEXTS = {str(page.relative_to(ROOT)): page.read_text(encoding="utf-8") for page in PAGES}
 TABLES = runpy.run_path(str(ROOT / "docs/tables.py"))
 CODE = {name: re.findall(r"```python\n(.*?)```", text, re.DOTALL) for name, text in TEXTS.items()}
-#: The blocks of this page form one program. All others run alone.
-WORKED_CHANGE = "".join(CODE.pop("docs/hardware/pipeline-change.md"))
 BLOCKS = [(name, block) for name, blocks in CODE.items() for block in blocks]
 
 #: The tables whose numbers are chosen, and not measured.
 SPECIFIED = {
-    ("devices", "version"),
     ("core", "engine"),
-    ("hyperedges", "qubits"),
-    ("values", "kind"),
-    *(("link", title) for title in ("header", "kind", "field")),
-    ("units", "configuration"),
+    ("core", "qubits"),
+    ("formats", "kind"),
+    *(("engine-interface", title) for title in ("parameter", "address", "header", "reply")),
+    *(("engine-interface", title) for title in ("status", "kind", "field")),
+    ("engines", "counter"),
+    ("method", "configuration"),
+    ("terms", "status"),
 }
 
 #: The tables that other tests compare with docs/boards.json and routed.json.
 STORED_APART = {
     ("boards", "design"),
-    ("core-size", "design"),
-    *(("eigensolver", title) for title in ("form", "case", "solver")),
-    ("core-size", "export"),
+    *(("measured-core", title) for title in ("design", "export", "form", "case", "solver")),
 }
-
-#: The README's numerals that no command prints: targets of links, names and the design's constants.
-NO_FIGURE = re.compile(
-    r"\]\(.*?\)|Python 3[\d. to]+|License 2\.0|ECPIX-5|4×4|64-bit|\d+ nm|[\d.]+ GHz"
-)
 
 
 @pytest.mark.slow_cases(
     page=[
-        "docs/frames/frames.md",
-        "docs/protocol/kinds.md",
-        "docs/ip.md",
-        "docs/formats/link.md",
+        "docs/frames.md",
+        "docs/kinds.md",
+        "docs/export.md",
+        "docs/engine-interface.md",
         "docs/tutorial.md",
     ]
 )
@@ -77,13 +70,6 @@ def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("asyncio.run", run_patiently)
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
-
-
-@pytest.mark.slow
-def test_the_worked_change_passes_its_bench_and_is_exported(tmp_path: Path) -> None:
-    """It gets a process, since it adds to the table of benches."""
-    subprocess.run([sys.executable, "-c", WORKED_CHANGE], cwd=tmp_path, check=True)
-    assert (tmp_path / "build/verilog/purity_step.md").exists()
 
 
 def test_the_example_of_a_host_runs() -> None:
@@ -154,19 +140,19 @@ def test_no_page_names_a_commit() -> None:
 
 
 def test_the_manual_describes_tiles_as_the_data_sheet_does() -> None:
-    assert read_part("tiles") in TEXTS["docs/reference/packets.md"]
+    assert read_part("tiles") in TEXTS["docs/engine-interface.md"]
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:
-    assert all(name in TEXTS["docs/measurements/protocols.md"] for name in PROTOCOLS)
+    assert all(name in TEXTS["docs/measured-swarm.md"] for name in PROTOCOLS)
 
 
 def test_reference_pages_are_those_of_the_code() -> None:
     """`make docs` writes them."""
     reference = runpy.run_path(str(ROOT / "docs/reference.py"))
-    for name in reference["PAGES"]:
-        text = (ROOT / "docs/reference" / name).read_text(encoding="utf-8")
-        assert text == reference["page"](name), f"{name} is old: run make docs"
+    for name, render in reference["PAGES"].items():
+        text = (ROOT / "docs" / name).read_text(encoding="utf-8")
+        assert text == render(), f"{name} is old: run make docs"
     for table in reference["TABLES"].values():
         for name, field in table.model_fields.items():
             assert field.description or (table, name) in reference["WITHOUT_EFFECT"], (table, name)
@@ -189,49 +175,30 @@ def test_only_listed_tables_have_figures_without_a_command() -> None:
     unmeasured = {
         (Path(page).stem, title)
         for page, text in TEXTS.items()
-        if page.startswith(("docs/", "examples/")) and not page.startswith("docs/reference/")
+        if "docs/" in page or page.startswith("examples/")
         for title in re.findall(r"^\| (.*?) \|.*\n.*--:", TABLES["TABLE"].sub("", text), re.M)
     }
     assert unmeasured <= SPECIFIED | STORED_APART
 
 
-def list_numerals(text: str) -> set[str]:
-    return set(re.findall(r"(?<![\w.])\d+(?:[.,]\d+)*", text))
+def test_the_readme_is_short_and_its_table_has_the_figures_of_the_manual() -> None:
+    """The pages are compared with the stored figures by other code than the table's generator."""
+    readme, solvers = TEXTS["README.md"], TEXTS["docs/measured-core.md"]
+    assert len(readme.split()) < 750
+    row = r"\| `n=8` \| `{}`[^|]*\| (\S+) \| \S+ \| \S+ \| (\S+) \| (\S+) \|"
+    for family in "parallel-jacobi", "tensor-jacobi":
+        luts, mhz, latency = re.search(row.format(family), solvers).groups()
+        assert re.search(rf"{mhz} MHz, {luts} LUTs.* at most {latency} µs", readme)
+    layout = r"\| `tensor-step interval=16` \| \S+ \| (\S+) \| (\S+) \| \S+ \| (\S+) \|"
+    typical, slow, die = re.search(layout, TEXTS["docs/asic.md"]).groups()
+    assert re.search(rf"{die} mm².* {slow} MHz at the slow corner, {typical} MHz typ", readme)
 
 
-def is_rounding_of(numeral: str, figures: set[str]) -> bool:
-    """Tell whether a numeral is one of the figures, whole or in two or three digits."""
-    numbers = [float(each.replace(",", "")) for each in figures if each.count(".") < 2]
-    rounded = {float(f"{number:.{digits}g}") for number in numbers for digits in (2, 3)}
-    return numeral in figures or float(numeral.replace(",", "")) in rounded
-
-
-def find_unstored_figures(text: str, pages: dict[str, str]) -> list[str]:
-    """List the numerals of prose that no measured table has in a section that their line links."""
-    unstored = []
-    for line in re.sub(r"(?s:```.*?```)|^    .*|`[^`\n]*`", "", text, flags=re.M).splitlines():
-        stored = set()
-        for page, anchor in re.findall(r"\]\(([\w/.-]+)#([\w-]+)\)", line):
-            for section in re.split(r"^#+ ", pages[page], flags=re.M):
-                if to_anchor(section.partition("\n")[0]) == anchor:
-                    for table in TABLES["TABLE"].finditer(section):
-                        stored |= list_numerals(table["table"])
-                    for title, rows in re.findall(r"^\| (.*?) \|.*\n((?:\|.*\n)+)", section, re.M):
-                        if (Path(page).stem, title) in STORED_APART | SPECIFIED:
-                            stored |= list_numerals(rows)
-                    stored |= set(re.findall(r"(\d+) (?:agents|runs)", section))  # conditions
-        numerals = sorted(list_numerals(NO_FIGURE.sub("", line)))
-        unstored += [numeral for numeral in numerals if not is_rounding_of(numeral, stored)]
-    return unstored
-
-
-def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> None:
-    table = "# {}\n\n    tmesh measure it\n\n| row | m |\n|---|--:|\n| one | {} |\n\n".format
-    pages = {"a.md": table("Near", "1,204.5") + "It was 7.5 m.\n" + table("Far", 8)}
-    sample = "[It](a.md#near) has 1,204.5 or 1,200 m, not 204.5, 7.5 or 8 m.\nIt has 1,204.5 m."
-    assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
-    unstored = find_unstored_figures(TEXTS["README.md"], TEXTS)
-    assert not unstored, "their lines in README.md link to no measured table that has them"
+def test_no_block_of_a_page_only_defines_functions() -> None:
+    for page, block in BLOCKS:
+        statements = {type(statement) for statement in ast.parse(block).body}
+        is_idle = statements.isdisjoint({ast.Expr, ast.Assert, ast.With, ast.For, ast.ClassDef})
+        assert not (is_idle and statements & {ast.FunctionDef, ast.AsyncFunctionDef}), page
 
 
 @pytest.mark.parametrize("design", ["ulx3s-25f-tensor", "ecpix5-tensor"])
@@ -372,7 +339,7 @@ def test_a_measurement_stores_its_rows_and_origin_and_spares_other_tables(
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("page", "scenario"),
-    [("docs/frames/frames.md", "gossip"), ("docs/poses/trails.md", "mission")],
+    [("docs/frames.md", "gossip"), ("extras/robots/docs/guide.md", "mission")],
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
@@ -404,7 +371,9 @@ def test_sources_name_only_pages_that_exist() -> None:
     missing = [
         (source.name, page)
         for source in sources
-        for page in re.findall(r"\bdocs/[\w/-]+\.\w+", source.read_text(encoding="utf-8"))
+        for page in re.findall(
+            r"\b(?:extras/\w+/)?docs/[\w/-]+\.\w+", source.read_text(encoding="utf-8")
+        )
         if not (ROOT / page).exists()
     ]
     assert sources

@@ -1,4 +1,4 @@
-"""A reader that follows docs/formats/nodes.md alone understands the files of real nodes."""
+"""A reader that follows docs/formats.md alone understands the files of real nodes."""
 
 import hashlib
 import json

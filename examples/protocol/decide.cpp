@@ -1,4 +1,4 @@
-// Ask a running node for a meeting point, over its control socket: see docs/formats/control.md.
+// Ask a running node for a meeting point, over its control socket: see docs/socket.md.
 //
 //     g++ -std=c++17 -o decide examples/protocol/decide.cpp
 //     ./decide robot/control.sock 12 4.5 30

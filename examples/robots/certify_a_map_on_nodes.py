@@ -1,6 +1,6 @@
 """Four real nodes certify a map over UDP. One robot cannot see the pad, and learns where it is.
 
-Each node has its own key, journal and port. Here they share a process; docs/network.md puts them
+Each node has its own key, journal and port. Here they share a process; docs/nodes.md puts them
 on separate machines.
 """
 

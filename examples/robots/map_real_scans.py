@@ -1,7 +1,7 @@
 """Glue real depth scans of a room into one map, although many of their matches are false.
 
 The scans are from SUN3D (Xiao, Owens and Torralba), and the matches from 3DMatch (Zeng et al.).
-docs/poses/examples.md says where to get the two files.
+extras/robots/docs/measured.md says where to get the two files.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""The table of flights in docs/poses/examples.md. It needs `make robots`.
+"""The table of flights in extras/robots/docs/measured.md. It needs `make robots`.
 
 python -m tests.examples.flights FIRST_SEED FLIGHTS
 """

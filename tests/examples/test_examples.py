@@ -31,7 +31,7 @@ ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
 SOURCES = sorted(EXAMPLES.rglob("*.py"))
 #: This page shows the output of the examples on real data.
-PAGE = ROOT / "docs/poses/examples.md"
+PAGE = ROOT / "extras/robots/docs/measured.md"
 NOTEBOOK = json.loads((EXAMPLES / "robots/plot_poses.ipynb").read_text(encoding="utf-8"))
 CELLS = [cell for cell in NOTEBOOK["cells"] if cell["cell_type"] == "code"]
 

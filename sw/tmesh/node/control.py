@@ -1,6 +1,6 @@
 """The control socket of a running node: each command is a line of JSON, and so is each reply.
 
-The socket is a file in the node's folder, and only its owner can open it. docs/formats/control.md
+The socket is a file in the node's folder, and only its owner can open it. docs/socket.md
 lists the commands.
 """
 

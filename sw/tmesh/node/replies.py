@@ -21,7 +21,7 @@ from tmesh.support.errors import InvalidInput
 
 
 def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
-    """Return a result as JSON for the control socket and `--json` (docs/formats/control.md)."""
+    """Return a result as JSON for the control socket and `--json` (docs/socket.md)."""
     slot = result.slot
     fields: dict[str, Any] = {
         "resource": slot.resource.decode(errors="backslashreplace"),

@@ -33,7 +33,7 @@ class TeamFrames:
         }
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the reply of the control socket (docs/formats/control.md)."""
+        """Return the reply of the control socket (docs/socket.md)."""
         results = {prefix: describe_result(each) for prefix, each in self.certificates.items()}
         return {
             "already_decided": list(self.already_decided),

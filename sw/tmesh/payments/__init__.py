@@ -1,6 +1,6 @@
 """The ledger's rules: transfers that spend earlier outputs, decided in blocks. It does no I/O.
 
-Read the modules in this order. docs/ledger.md has the promises, and docs/formats/ledger.md the
+Read the modules in this order. docs/ledger.md has the promises, and docs/formats.md the
 formats.
 
 1. `transfers`: what a transfer is, and how its owners sign it.

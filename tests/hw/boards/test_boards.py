@@ -413,5 +413,5 @@ def test_changes_are_told() -> None:
 def test_the_table_of_the_documentation_is_that_of_the_figures() -> None:
     docs = Path(__file__).parents[3] / "docs"
     records = json.loads((docs / "boards.json").read_text(encoding="utf-8"))
-    page = (docs / "measurements/core-size.md").read_text(encoding="utf-8")
+    page = (docs / "measured-core.md").read_text(encoding="utf-8")
     assert figures.table(records) in page

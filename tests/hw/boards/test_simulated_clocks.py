@@ -18,7 +18,7 @@ from tmesh_robots.sim.relax_operands import draw_operands
 from tmesh_robots.simulation.flights import draw_flight
 from tmesh_robots.units import find_units
 
-#: The designs with two clocks, as docs/hardware/configurations.md and soc.md state them.
+#: The designs with two clocks, as docs/boards.md states them.
 RATIOS = {"ecpix5-tensor": 3, "ecpix5-trail": 3, "ecpix5-map": 2}
 RATIOS |= {"zynq7020-trail": 2, "k26-trail": 2, "zu7ev-trail": 2}
 

@@ -19,7 +19,7 @@ from tmesh_hw.engine import Engine
 from tmesh_hw.ip import REGISTERS, package, ports
 from tmesh_hw.ip.top import IpTop
 
-DOCS = Path(__file__).parents[3] / "docs/hardware/exports.md"
+DOCS = Path(__file__).parents[3] / "docs/export.md"
 
 SMALL = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=64)
 

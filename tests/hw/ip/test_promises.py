@@ -82,7 +82,7 @@ def test_every_routed_form_meets_the_clock_of_the_constraints():
 
 
 def test_the_manual_has_the_routed_figures_of_the_blocks():
-    page = (ROOT / "docs/measurements/core-size.md").read_text("utf-8")
+    page = (ROOT / "docs/measured-core.md").read_text("utf-8")
     line = "| `{block}` | {vendor} | {lut:,} | {ff:,} | {dsp} | {bram} | {mhz} |"
     wanted = [line.format(**row) for row in ROUTED if " n=" not in row["block"]]
     assert sorted(re.findall(r"(?m)^.*\| (?:portable|ecp5) \|.*", page)) == sorted(wanted)

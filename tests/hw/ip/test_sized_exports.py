@@ -23,7 +23,7 @@ from tmesh_hw.ip.tensor import TensorJacobiBlock
 from tmesh_sim.exports import findings
 from tmesh_sim.operands import spectra
 
-PAGE = (ROOT / "docs/measurements/eigensolver.md").read_text("utf-8")
+PAGE = (ROOT / "docs/measured-core.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize(

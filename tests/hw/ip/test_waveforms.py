@@ -52,7 +52,7 @@ def drawn(rows: dict[str, str]) -> str:
 def test_the_page_shows_the_handshake_of_a_multiplier(reset: str, valid: str, ready: str) -> None:
     inputs = {"aresetn": reset, "s_axis_tvalid": valid, "m_axis_tready": ready}
     picture = drawn(simulated("complex-multiplier width=18", **inputs))
-    assert picture in (DOCS / "ip.md").read_text("utf-8"), picture
+    assert picture in (DOCS / "export.md").read_text("utf-8"), picture
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Judges a perturbed run by the signatures that reached a journal, and the evidence given.
 
-It imports nothing of the nodes. It reads the signed bytes as docs/formats/sections.md specifies
+It imports nothing of the nodes. It reads the signed bytes as docs/formats.md specifies
 them, and fuses evidence by counting and sorting.
 """
 

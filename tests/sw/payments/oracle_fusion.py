@@ -1,6 +1,6 @@
 """The oracle's reading of the fusion: the block that must follow from a section's reports.
 
-It follows docs/protocol/blocks.md and the promises in docs/transactions.md, and imports nothing of
+It follows docs/ledger-rules.md and the promises in docs/transactions.md, and imports nothing of
 T-MESH.
 """
 

@@ -1,6 +1,6 @@
 """The oracle's reading of a ledger: its valid entries, their claims, and the effect of a block.
 
-It follows docs/protocol/blocks.md, and imports nothing of T-MESH. An entry is a pair of a
+It follows docs/ledger-rules.md, and imports nothing of T-MESH. An entry is a pair of a
 transfer's bytes and its proofs. `generations` lists the members so far, and the last ones judge.
 """
 

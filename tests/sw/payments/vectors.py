@@ -1,4 +1,4 @@
-"""Builds the test vectors from the formats in docs/formats/ledger.md, without importing T-MESH.
+"""Builds the test vectors from the formats in docs/formats.md, without importing T-MESH.
 
 Agent 0 issues a coin, and pays agent 1 from it. The first block lists the issue and two entries of
 junk. The second one judges them, and lists the payment. In version 2, it also lists and marks a

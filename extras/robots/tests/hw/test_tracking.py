@@ -17,7 +17,7 @@ from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS
 from tmesh_robots.units import find_units
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
-#: The robots that each engine tracks, as docs/poses/units.md says.
+#: The robots that each engine tracks, as extras/robots/docs/method.md says.
 ROBOTS = {
     "ulx3s-25f-trail": 60,
     "ecpix5-trail": 250,

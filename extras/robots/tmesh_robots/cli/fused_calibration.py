@@ -17,7 +17,7 @@ _VAGUE_SCALE = 0.02
 
 
 def describe_calibration(calibration: Calibration, log: TrailLog) -> Record:
-    """Convert a calibration to a JSON record. docs/poses/calibration.md has the keys."""
+    """Convert a calibration to a JSON record. extras/robots/docs/logs.md has the keys."""
     sensor, drift, step = calibration.sensor, calibration.drift, calibration.step
     noise = _list_fields(sensor, Sensor(across_metres=sensor.metres))
     slip = _list_fields(drift, Drift())

@@ -43,7 +43,7 @@ class FusedTick(NamedTuple):
 
 
 def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Record:
-    """Convert a tick to a JSON record, naming agents by id. docs/poses/logs.md has the keys."""
+    """Convert a tick to a JSON record, naming agents by id. The robots' logs.md has the keys."""
     fused, (value, frame) = tick.fused, tick.move(frame)
     deviations = {}
     for agent, covariance in value.covariances.items() if value else ():

@@ -1,4 +1,4 @@
-"""One agent of the protocol *sections*, as a state machine (docs/protocol/sections.md)."""
+"""One agent of the protocol *sections*, as a state machine (docs/protocol.md)."""
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.agent import SectionAgent

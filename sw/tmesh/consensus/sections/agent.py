@@ -58,7 +58,7 @@ class SectionAgent:
     frame_bytes
         For a host with a radio, the most bytes that one radio frame can carry. The agent then
         returns `Broadcast` effects instead of `Send`, and understands only agents that broadcast
-        too (docs/protocol/radio.md).
+        too (docs/protocol.md).
 
     Attributes
     ----------

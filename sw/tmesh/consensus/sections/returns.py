@@ -5,7 +5,7 @@ Distant agents would then never hear of it. A member that was left out therefore
 and agents pass that item on even after the slot is final.
 
 An agent also signs its presence if an opening arrives after it has closed. Its inventory then is no
-receipt for that opening (docs/protocol/sections.md).
+receipt for that opening (docs/protocol.md).
 """
 
 from collections.abc import Iterable

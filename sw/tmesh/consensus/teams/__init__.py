@@ -1,4 +1,4 @@
-"""Overlapping teams certify their own frames, and anybody glues them (docs/frames/teams.md).
+"""Overlapping teams certify their own frames, and anybody glues them (docs/frames-method.md).
 
 - `cover` cuts a mesh into teams, and `disjoint` into teams without overlaps, for a ledger.
 - `rounds` names the slot of each team.

@@ -1,4 +1,4 @@
-"""The message by which neighbours exchange the certificates of a round (docs/frames/teams.md)."""
+"""The message by which neighbours exchange the certificates of a round (docs/frames-method.md)."""
 
 import dataclasses
 import hashlib

@@ -1,7 +1,7 @@
 """The versions of the ledger's rules, and all that differs between them.
 
 A swarm file selects the version of its members' reports, and each block names its own.
-docs/protocol/blocks.md explains the rules under the names in quotes.
+docs/ledger-rules.md explains the rules under the names in quotes.
 """
 
 import math

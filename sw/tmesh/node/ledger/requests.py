@@ -33,7 +33,7 @@ Connector = Callable[[str, Any, float | None, Callable[[], None]], Replies]
 
 
 class LedgerRequests:
-    """Calls the ledger of the node in a folder. docs/formats/control.md describes the replies.
+    """Calls the ledger of the node in a folder. docs/socket.md describes the replies.
 
     A call waits for `timeout` seconds, unless it has its own. It names members by their keys, since
     it is repeated after a change of members, which can renumber the agents.

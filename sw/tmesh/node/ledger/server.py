@@ -1,4 +1,4 @@
-"""The command `ledger` of the control socket. docs/formats/control.md lists its calls."""
+"""The command `ledger` of the control socket. docs/socket.md lists its calls."""
 
 import contextlib
 import inspect

@@ -1,4 +1,4 @@
-"""The ledger's records in a node's journal. docs/formats/nodes.md has their bytes."""
+"""The ledger's records in a node's journal. docs/formats.md has their bytes."""
 
 import dataclasses
 from collections.abc import Iterable, Mapping

@@ -1,4 +1,4 @@
-"""The tables of a node's file `*.ledger`. docs/formats/nodes.md says what each holds."""
+"""The tables of a node's file `*.ledger`. docs/formats.md says what each holds."""
 
 from tmesh.node.storage.checked_tables import TableSchema
 

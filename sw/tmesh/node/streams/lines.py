@@ -1,4 +1,4 @@
-"""Converting ticks to and from the JSON lines of the control socket (docs/formats/poses.md)."""
+"""Converting ticks to and from the JSON lines of the control socket."""
 
 import functools
 import json

@@ -18,7 +18,7 @@ EAST, WEST = (tmesh.fuse([label]).verdict for label in ("east", "west"))
 
 
 def certify(verdict=WEST, act=Act.COMMIT, authors=(0, 1, 3), slot=SLOT, **fields):
-    """Sign the bytes that docs/formats/nodes.md specifies, in epoch 5."""
+    """Sign the bytes that docs/formats.md specifies, in epoch 5."""
     slot_id = hashlib.sha256(cbor2.dumps(["tmesh slot 1", slot.resource, slot.number])).digest()
     body = bytes([act, 0, 0, 0, 5]) + hashlib.sha256(verdict.digest).digest()
     signatures = b"".join(SIGNERS[a].sign(b"tmesh item 1" + slot_id + body) for a in authors)

@@ -3,7 +3,7 @@
 A seed draws 4 to 7 members, a mesh, the rules, and a kind of Byzantine agent for each liar. Honest
 agents call eight slots within three seconds, and the others answer within the window. Meanwhile
 the liars open and offer junk slots at drawn agents, of a resource that honest agents believe in.
-The network is timely and lossless throughout, so all promises of docs/protocol/sections.md apply.
+The network is timely and lossless throughout, so all promises of docs/protocol.md apply.
 """
 
 import random

@@ -37,7 +37,7 @@ def link_ring(agents):
 
 
 def check_with_blst(certificate, genesis):
-    """Verify as docs/formats/sections.md says, from the bytes alone."""
+    """Verify as docs/formats.md says, from the bytes alone."""
 
     def sha256(data):
         return hashlib.sha256(data).digest()

@@ -1,4 +1,4 @@
-"""Builds the test vectors from docs/formats/sections.md, without importing T-MESH."""
+"""Builds the test vectors from docs/formats.md, without importing T-MESH."""
 
 import hashlib
 from typing import Any

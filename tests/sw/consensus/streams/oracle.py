@@ -1,4 +1,4 @@
-"""A judge of streams that follows docs/formats/nodes.md, and shares no code with agents."""
+"""A judge of streams that follows docs/formats.md, and shares no code with agents."""
 
 import hashlib
 import math

@@ -1,4 +1,4 @@
-"""The messages of a set reconciliation, against docs/formats/nodes.md."""
+"""The messages of a set reconciliation, against docs/formats.md."""
 
 import hashlib
 import itertools

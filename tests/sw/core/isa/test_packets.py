@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 import numpy as np
+import pytest
 
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
@@ -18,13 +19,17 @@ ROOT = Path(__file__).parents[4]
 
 
 def test_documented_tables_are_those_of_the_code() -> None:
-    text = (ROOT / "docs/reference/packets.md").read_text(encoding="utf-8")
+    """The robots' manual has their commands, and the counters of their units."""
+    pages = ROOT / "docs/engine-interface.md", ROOT / "extras/robots/docs/engines.md"
+    if not pages[1].exists():
+        pytest.skip("the extra robots is deleted")
+    text = "".join(page.read_text(encoding="utf-8") for page in pages)
     for table in tables.of_packets():
-        if table.startswith("| command |"):  # the page groups these rows by engine
+        if table.startswith("| command |"):  # the pages group these rows by engine
             shown = re.findall(r"(?m)^\| [A-Z_]+ \| 0x.*", text)
             assert sorted(shown) == sorted(table.splitlines()[2:])
         else:
-            assert table in text, f"docs/reference/packets.md does not have\n{table}"
+            assert table in text, f"the manual does not have\n{table}"
 
 
 def test_a_bad_command_is_refused_and_changes_nothing() -> None:

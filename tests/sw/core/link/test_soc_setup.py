@@ -1,4 +1,4 @@
-"""The install line and the service of docs/hardware/soc.md meet the needs of the installed PYNQ."""
+"""The install line and the service of docs/boards.md meet the needs of the installed PYNQ."""
 
 import os
 import re
@@ -19,7 +19,7 @@ from tmesh.support.extras import suggest_install
 
 ROOT = Path(__file__).parents[4]
 UNIT = ROOT / "examples" / "protocol" / "tmesh-node.service"
-PAGE = (ROOT / "docs/hardware/soc.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/boards.md").read_text(encoding="utf-8")
 (DROP_IN,) = re.findall(r"```ini\n(.*?)```", PAGE, re.DOTALL)
 
 #: The words before `pip` in the page's install line.

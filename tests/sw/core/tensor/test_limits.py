@@ -30,7 +30,7 @@ def test_states_of_two_qubits_are_purified_too() -> None:
 
 
 def test_bounds_are_those_of_the_derivation() -> None:
-    """docs/hardware/arithmetic.md; the error of a small weight magnifies the others."""
+    """docs/numerics.md; the error of a small weight magnifies the others."""
     assert bounds.evolve(1.0, 16) == pytest.approx(4.8 + 0.875, rel=1e-3)
     assert bounds.evolve(2.0**-6, 14) == pytest.approx(64 * 4.8 / (1 - 64 * 6.2 / 2**14) + 0.875)
     assert bounds.evolve(2.0**-8, 8) == bounds.evolve(1.0, 2) == np.inf

@@ -1,7 +1,7 @@
 """Judges wallets by their answers alone, against a model of balances and against the merge.
 
 The model adds up the payments that the callers have ordered. It shares no code with the wallet.
-Each breach names its rule, as docs/protocol/wallet.md has it in bold.
+Each breach names its rule, as docs/ledger.md has it in bold.
 """
 
 import dataclasses

@@ -1,4 +1,4 @@
-"""The bytes of a journal against docs/formats/nodes.md, and its use of the operating system."""
+"""The bytes of a journal against docs/formats.md, and its use of the operating system."""
 
 import errno
 import hashlib

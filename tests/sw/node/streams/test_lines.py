@@ -1,4 +1,4 @@
-"""The lines of the control socket's command `track`, against docs/formats/poses.md."""
+"""The lines of the control socket's command `track`, against extras/robots/docs/streams.md."""
 
 import dataclasses
 import json

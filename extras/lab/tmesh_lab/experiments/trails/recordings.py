@@ -1,4 +1,4 @@
-"""Public recordings of real robots, with their truth. docs/poses/figures.md has the credits."""
+"""Public recordings of real robots, with their truth. The robots' measured.md has the credits."""
 
 import dataclasses
 import functools

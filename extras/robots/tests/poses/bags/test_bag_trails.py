@@ -384,7 +384,9 @@ def read_captured(bag: Path) -> dict[str, np.ndarray]:
 @pytest.mark.slow
 def test_the_manuals_command_places_the_two_turtlebots_that_drive() -> None:
     bag = find_data("turku-bags/ros2-shortbag")
-    manual = (Path(__file__).parents[5] / "docs/poses/logs.md").read_text().replace("\\\n", "")
+    manual = (
+        (Path(__file__).parents[5] / "extras/robots/docs/logs.md").read_text().replace("\\\n", "")
+    )
     [options] = re.findall(r"tmesh fuse shortbag (.*)", manual)
     assert fuse(" ".join([str(bag), *shlex.split(options), "--json out.json"])) == 0
     [result] = json.loads(Path("out.json").read_text())["results"]

@@ -89,7 +89,7 @@ def test_any_reports_give_a_value_within_the_bound_of_work(seed):
     reports = [draw_report(rng, author, agents) for author in range(agents)]
     fused = collapse_reports(reports, int(rng.integers(agents)))
     assert set(fused.reasons) | set(fused.value.poses if fused.value else ()) == set(range(agents))
-    # docs/poses/method.md states this bound.
+    # extras/robots/docs/method.md states this bound.
     sweeps, rows = 4900 + 350 * np.sqrt(17 * agents + 2), 2200 * agents
     assert fused.operations["mac"] <= 32 * sweeps * rows
 

@@ -8,7 +8,7 @@
    if it does not rest on the word of liars.
 6. *Anchoring* chooses the map's frame.
 
-docs/poses/maps.md has the promises, the limits and the bound of work.
+extras/robots/docs/guide.md has the promises, the limits and the bound of work.
 """
 
 import dataclasses

@@ -1,1 +1,1 @@
-"""The bridge between a node and ROS 2. It needs the extra `ros`; see docs/poses/ros.md."""
+"""The bridge between a node and ROS 2. It needs the extra `ros`; see extras/robots/docs/ros.md."""

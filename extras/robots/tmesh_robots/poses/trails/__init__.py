@@ -1,6 +1,6 @@
 """The kind *trail*: each robot's pose, from odometry with ranges or sightings.
 
-Start reading at `pipeline`. docs/poses/method.md has the method. Each of these packages imports
+Start reading at `pipeline`. The robots' method.md has the method. Each of these packages imports
 only those above it:
 
 - `messages`: reports, maps and checkpoints, with their bytes

@@ -1,4 +1,4 @@
-"""The fusion of trails: acquire once, then track. docs/poses/method.md explains the method.
+"""The fusion of trails: acquire once, then track. extras/robots/docs/method.md explains the method.
 
     TrailReport → Window → FactorGraph → Ensemble → SwarmEstimate → Chart and Checkpoint
 

@@ -1,4 +1,4 @@
-"""Trails and their maps as the plain types of JSON. docs/formats/poses.md lists the keys."""
+"""Trails and their maps as the plain types of JSON. The robots' streams.md lists the keys."""
 
 import dataclasses
 import reprlib

@@ -11,7 +11,7 @@ from tmesh.fusion import Reason
 from tmesh_robots.poses.trails.integrity import checks
 from tmesh_robots.poses.trails.integrity.spread import Sharpness
 
-METHOD = Path(__file__).parents[6] / "docs/poses/method.md"
+METHOD = Path(__file__).parents[6] / "extras/robots/docs/method.md"
 
 
 def test_the_code_has_the_tests_of_the_manual_in_its_order():

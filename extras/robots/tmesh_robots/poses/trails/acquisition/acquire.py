@@ -1,4 +1,4 @@
-"""An acquisition: finds poses from one factor graph alone. docs/poses/method.md has the steps."""
+"""An acquisition: finds poses from one factor graph alone. The robots' method.md has the steps."""
 
 import dataclasses
 

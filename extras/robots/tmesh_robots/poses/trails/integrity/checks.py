@@ -1,4 +1,4 @@
-"""The tests that withhold a pose, and all reasons, in the order of docs/poses/method.md's table.
+"""The tests that withhold a pose, and all reasons, in the order of the robots' method.md's table.
 
 Each test returns its `Grants`. A robot gets its pose if all tests grant it. Otherwise it gets the
 first reason that any test names for it. A test may name a reason for a robot that it lets pass.

@@ -66,7 +66,7 @@ class ProtectionLevel(NamedTuple):
     """Bounds on the error of a robot's pose, which hold whatever the liars do.
 
     One rotation about z and one shift of the map bring each honest robot within its levels of the
-    truth. An anchored map needs no such motion. docs/poses/method.md has conditions and risk.
+    truth. An anchored map needs no such motion. The robots' method.md has conditions and risk.
     """
 
     horizontal: float  #: the radius in x and y, in metres
