@@ -189,7 +189,7 @@ def test_the_header_writes_a_run_that_joins_two_qubits(tmp_path):
 
 
 def test_the_worked_packet_of_the_manual_stores_its_qubit():
-    page = (ROOT / "docs/export.md").read_text("utf-8")
+    page = (ROOT / "docs/engine-interface.md").read_text("utf-8")
     words = re.findall(r"^    ([0-9A-F]{8})  ", page, re.M)
     config, sent = CONFIGS["ulx3s-25f-tensor"], np.array([[int(x, 16)] for x in words], np.uint32)
     wanted = build_packet(config, Command.PUT_STATES, np.array([[1, 1, 0, -1]]) << 15, address=5)
