@@ -67,11 +67,15 @@ class BlockChecker:
         return cycles
 
     async def compare(self, operands: IntArray, results: IntArray) -> None:
-        """Assert that the golden model and the Verilog give the rows `results` for `operands`.
-
-        The Verilog must do so after resets, under stalls, with full queues, and at its interval.
-        """
+        """Assert that the golden model and the Verilog give the rows `results` for `operands`."""
         np.testing.assert_array_equal(self.block.model(operands), results, "the golden model")
+        await self.check_verilog(operands, results)
+
+    async def check_verilog(self, operands: IntArray, results: IntArray) -> None:
+        """Assert that the Verilog gives the rows `results` for `operands`.
+
+        It must do so after resets, under stalls, with full queues, and at its interval.
+        """
         driver, encode = self.driver, self.packets.encode_packet
         sent, expected = encode("i", operands), encode("o", results)
         await driver.reset()

@@ -17,8 +17,9 @@ from tmesh_sim.payload_rows import rows
 async def the_spectra_are_those_of_eigh(dut: Any) -> None:
     checker = BlockChecker(dut)
     # Draws from sixteen kinds of spectrum in Q(2,16), and overflows. A 2×2 task takes a corner.
-    packed = pack_hermitian(draw_solver_inputs(checker.rng, 200, 4, 16))
-    small, vectors = np.repeat([[1, 1, 0, 0], [0, 1, 1, 0]], [16, 16, 16, 152], axis=1)
+    packed = pack_hermitian(draw_solver_inputs(checker.rng, 300, 4, 16))
+    # The last run of tasks needs no eigenvectors, since it must show the block's interval.
+    small, vectors = np.repeat([[1, 1, 0, 0], [0, 1, 1, 0]], [16, 36, 96, 152], axis=1)
     operands = rows(packed, small, vectors)
 
     # The golden model defines the bits of an iteration, and NumPy bounds their errors in LSB.
@@ -33,4 +34,4 @@ async def the_spectra_are_those_of_eigh(dut: Any) -> None:
             gram = v.conj().T @ v - vectors[k] * np.eye(n)
             assert abs(gram).max() * 2**16 <= bounds.ORTHOGONALITY[n]
 
-    await checker.compare(operands, results)
+    await checker.check_verilog(operands, results)
