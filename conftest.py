@@ -5,7 +5,10 @@ import gc
 import math
 import os
 import signal
-from collections.abc import Iterator
+import sys
+import tomllib
+from collections.abc import Iterable, Iterator
+from importlib import metadata
 from pathlib import Path
 from unittest import mock
 
@@ -14,6 +17,7 @@ import typer
 from hypothesis import HealthCheck, given, settings, strategies
 
 from tests.tiers import holds_essential, list_tiers
+from tmesh.support.extensions import is_present
 from tmesh.support.garbage import COLLECT_AFTER
 
 # Examples are the same in each run, except in `make fuzz`, and a busy machine fails no test.
@@ -31,6 +35,16 @@ os.environ.setdefault("TMESH_THREADS", "1")
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
 gc.set_threshold(COLLECT_AFTER)
+
+ROOT = Path(__file__).parent
+
+#: The packages of the deleted extras, and those of their tests.
+MISSING = {
+    package
+    for name in ("robots", "lab")
+    if not is_present(f"tmesh_{name}")
+    for package in (f"tmesh_{name}", "extras", f"extras.{name}")
+}
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -71,6 +85,38 @@ def pdk() -> None:
 def placer(pdk: None) -> None:
     """Skip a test without those files, or without the placer."""
     pytest.importorskip("coloquinte", reason="coloquinte has no wheels beyond Python 3.12")
+
+
+def pytest_sessionstart() -> None:
+    """Stop if the installed entry points are old, since the extras would then seem deleted."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8")).get("project", {})
+    installed = {(entry.group, entry.name, entry.value) for entry in metadata.entry_points()}
+    for group, places in project.get("entry-points", {}).items():
+        if not {(group, *entry) for entry in places.items()} <= installed:
+            pytest.exit("the entry points in pyproject.toml have changed; run `make setup`")
+
+
+class _Module(pytest.Module):
+    """A file of tests, which is skipped if it imports an extra that this copy lacks."""
+
+    def collect(self) -> Iterable[pytest.Item | pytest.Collector]:
+        try:
+            return super().collect()
+        except self.CollectError as error:
+            if (name := getattr(error.__cause__, "name", None)) in MISSING:
+                # A test that imports this file must fail alike, and not find half of it.
+                sys.modules.pop(".".join(self.path.relative_to(ROOT).with_suffix("").parts), None)
+                pytest.skip(f"this copy lacks {name}")
+            raise
+
+
+def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> pytest.Module:
+    return _Module.from_parent(parent, path=module_path)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if "tmesh_robots" in MISSING and item.get_closest_marker("robots"):
+        pytest.skip("this copy lacks tmesh_robots")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -20,12 +20,12 @@ from tmesh.cli import app
 from tmesh.consensus.sections import agent
 from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.weigh import COMPARED
+from tmesh.fusion import KINDS
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.ip.data_sheet import read_part
 from tmesh_hw.tensor import formats
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.level_memory import LEVEL
-from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
 PATTERNS = ("*.md", "docs/*.md", "examples/*.md", "sw/**/*.md", "extras/**/*.md")
@@ -69,6 +69,7 @@ def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.M
         pytest.importorskip("qiskit", reason="the extra quantum is not installed")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("asyncio.run", run_patiently)
+    monkeypatch.setattr(KINDS, "own", dict(KINDS.own))  # a page adds a kind
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
 
 
@@ -144,7 +145,8 @@ def test_the_manual_describes_tiles_as_the_data_sheet_does() -> None:
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:
-    assert all(name in TEXTS["docs/measured-swarm.md"] for name in PROTOCOLS)
+    protocols = pytest.importorskip("tmesh_lab.protocols").PROTOCOLS
+    assert all(name in TEXTS["docs/measured-swarm.md"] for name in protocols)
 
 
 def test_reference_pages_are_those_of_the_code() -> None:

@@ -35,9 +35,7 @@ print(sources_digest())
         ("gateware", "tmesh_robots/relax/golden/relax.py"),
         ("emitted kernels", "tmesh/core/compiler/loading.py"),
         ("emitted kernels", "tmesh/support/machine_code.py"),
-        ("emitted kernels", "tmesh_robots/relax/tuned/rows.py"),
         ("campaigns", "tmesh_robots/poses/trails/pipeline.py"),
-        ("campaigns", "tmesh_lab/protocols/snow.py"),
     ],
 )
 def test_an_edit_changes_the_key(tmp_path, cache, source):

@@ -15,7 +15,6 @@ import pytest
 from tests.sources import MODULES
 from tests.sw.node.links import find_free_port
 from tmesh.cli import main
-from tmesh.support.owners import find_owner
 
 
 def walk_statements(node: ast.AST) -> Iterator[ast.AST]:
@@ -59,6 +58,7 @@ LAYERS = (
 
 #: The layer of each part of the application.
 ROBOTS = dict.fromkeys(("geometry", "hw", "relax", "sim", "units"), "core")
+ROBOTS |= dict.fromkeys(("self_test", "unit_model", "unit_set"), "core")
 ROBOTS |= {"poses": "node", "simulation": "simulation", "cli": "cli"}
 
 #: The only imports of a higher layer, each inside of a function.
@@ -84,12 +84,6 @@ def find_level(module: str) -> int:
     return LAYERS.index(layer) if layer in LAYERS else len(LAYERS)
 
 
-def list_importers(graph: nx.DiGraph, package: str, *exempt: str) -> set[str]:
-    """List the modules outside `package` and `exempt` that import from `package`."""
-    importers = {name for name, other in graph.edges if is_within(other, package)}
-    return {name for name in importers if not is_within(name, package, *exempt)}
-
-
 def test_the_package_has_only_its_layers() -> None:
     children = {name.split(".")[1] for name in MODULES if name.startswith("tmesh.")}
     assert children == {*LAYERS, "__main__"}
@@ -110,25 +104,8 @@ def test_a_layer_imports_only_those_below_it(graph) -> None:
     assert upwards == set()
 
 
-def test_loading_a_module_of_the_trunk_loads_no_other_owners() -> None:
-    importers = set()
-    for name, path in MODULES.items():
-        if find_owner(name) == "trunk" and not is_within(name, "tmesh_lab"):
-            statements = ast.parse(path.read_text(encoding="utf-8")).body
-            for node in (each for each in statements if isinstance(each, ast.ImportFrom)):
-                owners = {find_owner(f"{node.module}.{alias.name}") for alias in node.names}
-                if owners - {"trunk"}:
-                    importers.add(name)
-    assert not importers
-
-
 #: The modules that import names at their first use.
 LAZY = [name for name, path in MODULES.items() if b"= load_on_demand(" in path.read_bytes()]
-
-
-def test_the_tables_to_the_application_are_lazy() -> None:
-    tables = {"tmesh.support.plugs", "tmesh_hw.plugs"}
-    assert {"tmesh", *tables} <= set(LAZY)
 
 
 @pytest.mark.parametrize("table", LAZY)
@@ -142,7 +119,7 @@ def test_a_table_loads_the_names_that_type_checkers_see_and_no_other(table) -> N
             names.add(name := alias.asname or alias.name)
             assert getattr(module, name) is getattr(source, alias.name)
     members = " ".join(module._SOURCES.values()).split()
-    assert sorted(member.partition("=")[0] for member in members) == sorted(names)
+    assert sorted(members) == sorted(names)
     assert not hasattr(module, "nothing")
 
 
@@ -157,12 +134,6 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
         imports = {other for other in imports if is_within(other, "tmesh_robots.poses.trails")}
         assert imports
         assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
-
-
-def test_only_commands_reach_the_lab(graph) -> None:
-    """`tmesh measure` finds its own by name."""
-    commands = {"tmesh.cli.check", "tmesh.cli.protocols", "tmesh.cli.run"}
-    assert list_importers(graph, "tmesh_lab") == commands
 
 
 def test_agents_import_no_device_network_clock_or_randomness() -> None:
@@ -187,6 +158,15 @@ PROGRAMS = {
         """
 from tmesh.cli import main
 assert main(["run", "gossip", "--json", "run.json", "--picture", "run.svg"]) == 0
+""",
+        ("robots", "node.node"),
+    ),
+    "table": (
+        """
+from tmesh.cli import main
+with open("links.csv", "w") as file:
+    file.write("source,target,yaw_deg\\n0,1,10\\n1,2,20\\n0,2,30\\n")
+assert main(["fuse", "links.csv", "--one-sided"]) == 0
 """,
         ("robots", "node.node"),
     ),

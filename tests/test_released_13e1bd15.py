@@ -18,7 +18,7 @@ from tests.compat.checks.commands import (
     run_fuse,
     run_tmesh,
 )
-from tests.compat.checks.core import check_capacity, check_relax
+from tests.compat.checks.core import check_capacity
 from tests.compat.checks.nodes import ask_socket, check_stored_nodes, move_to_free_ports, run_nodes
 from tests.compat.checks.poses import (
     check_defaults,
@@ -28,6 +28,7 @@ from tests.compat.checks.poses import (
     to_transform,
 )
 from tests.compat.checks.records import RELEASED, enter_release, read_record, select
+from tests.compat.checks.relax import check_relax
 from tests.compat.checks.values import check_certificates, check_encoded_value
 from tests.waiting import run_patiently
 from tmesh.fusion.plain import describe_value

@@ -10,7 +10,7 @@ import pytest
 
 import tmesh
 from tests.compat.checks.commands import check_keys, read_outputs, run_tmesh, run_to_json
-from tests.compat.checks.core import call_matrices, check_relax_reply, read_relax
+from tests.compat.checks.core import call_matrices
 from tests.compat.checks.frames import check_frames
 from tests.compat.checks.nodes import check_stored_nodes, move_to_free_ports
 from tests.compat.checks.poses import (
@@ -21,6 +21,7 @@ from tests.compat.checks.poses import (
     follow_track,
 )
 from tests.compat.checks.records import RELEASED, enter_release, read_record, select
+from tests.compat.checks.relax import check_relax_reply, read_relax
 from tests.compat.checks.values import (
     check_certificates,
     check_gossip_certificate,

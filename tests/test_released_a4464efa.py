@@ -12,7 +12,7 @@ import pytest
 
 import tmesh
 from tests.compat.checks.commands import check_keys, run_to_json
-from tests.compat.checks.core import check_capacity, check_relax
+from tests.compat.checks.core import check_capacity
 from tests.compat.checks.nodes import ask_socket, check_stored_nodes, move_to_free_ports, run_nodes
 from tests.compat.checks.poses import (
     check_defaults,
@@ -24,6 +24,7 @@ from tests.compat.checks.poses import (
     read_trails,
 )
 from tests.compat.checks.records import RELEASED, enter_release, read_record, select
+from tests.compat.checks.relax import check_relax
 from tests.compat.checks.values import check_certificates, check_value
 from tests.waiting import run_patiently
 from tmesh.consensus.streams import TickCertificate

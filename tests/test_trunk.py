@@ -1,40 +1,50 @@
-"""The tensor core and its protocol run in a copy without the application."""
+"""The trunk names no extra, and runs in a copy without them."""
 
 import os
 import re
 import shutil
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-from tests.sources import TOPS
+from tests.sources import MODULES, ROOT, TOPS
 from tests.sw.node.links import find_free_port
-from tmesh.simulation import pose_names
-from tmesh.support.owners import OWNERS
-from tmesh_robots.simulation.false_ranges import TRAIL_LIES
-from tmesh_robots.simulation.false_worlds import MAP_LIES
-from tmesh_robots.simulation.missions import MISSIONS
-from tmesh_robots.simulation.motions import MOTIONS
 
-ROOT = Path(__file__).parents[1]
+TRUNK = "hw", "sw", "sim"
+
+#: The only modules of the trunk that name an extra, each with the reason.
+POINTERS = {
+    "tmesh.cli.main": "tmesh ros",
+    "tmesh.cli.fuse": "tmesh fuse, for logs and bags",
+    "tmesh.cli.lab": "tmesh measure",
+    "tmesh.cli.check": "tmesh check oracles",
+    "tmesh.cli.protocols": "tmesh protocols",
+    "tmesh.cli.run": "tmesh run --linear",
+    "tmesh.fusion": "documented names, such as Trail",
+    "tmesh.formats": "documented names, such as read_trails",
+}
 
 
-def locate_package(package):
-    return Path(TOPS[package.partition(".")[0]], *package.split("."))
+def test_only_commands_and_documented_names_point_to_an_extra():
+    """The search in the text also finds imports for type checkers, and names in strings."""
+    extra = re.compile("|".join(package for package, top in TOPS.items() if top not in TRUNK))
+    pointers = {
+        name
+        for name, path in MODULES.items()
+        if TOPS[name.partition(".")[0]] in TRUNK and extra.search(path.read_text(encoding="utf-8"))
+    }
+    assert pointers == POINTERS.keys()
 
 
 @pytest.fixture(scope="module")
 def trunk(tmp_path_factory):
     copy = tmp_path_factory.mktemp("trunk")
-    for top in set(TOPS.values()):
+    for top in *TRUNK, "tests", "docs", "examples":
         shutil.copytree(ROOT / top, copy / top, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in "Makefile", ".python-version":
+    for name in "Makefile", ".python-version", "conftest.py", "pyproject.toml":
         shutil.copy(ROOT / name, copy)
-    for package in OWNERS:
-        shutil.rmtree(copy / locate_package(package))
-    # An editable install would still find the deleted packages in the checkout.
+    # An editable install would still find the extras in the checkout. Their entry points stay.
     extras = str(ROOT / "extras")
     program = f"import sys; sys.path[:] = [p for p in sys.path if not p.startswith({extras!r})]"
     (copy / "sw/sitecustomize.py").write_text(program, encoding="utf-8")
@@ -44,8 +54,13 @@ def trunk(tmp_path_factory):
 def build_environment(trunk):
     """Return the variables with which the tools of this environment use the copy's sources."""
     inherited = {name: text for name, text in os.environ.items() if not name.startswith("MAKE")}
-    sources = os.pathsep.join(str(trunk / top) for top in set(TOPS.values()))
+    sources = os.pathsep.join(str(trunk / top) for top in TRUNK)
     return inherited | {"PYTHONPATH": sources}
+
+
+def run_python(trunk, *words):
+    command, environment = [sys.executable, *words], build_environment(trunk)
+    return subprocess.run(command, cwd=trunk, env=environment, capture_output=True, text=True)
 
 
 def run_make(trunk, *words):
@@ -97,28 +112,53 @@ async def decide():
         print((await node.decide("pad", {{"east": 1.0}})).value)
 asyncio.run(decide())
 """
-    command = [sys.executable, "-c", program]
-    done = subprocess.run(command, cwd=trunk, env=build_environment(trunk), capture_output=True)
-    assert done.stdout.split()[-1:] == [b"east"], done.stderr.decode()
+    done = run_python(trunk, "-c", program)
+    assert done.stdout.split()[-1:] == ["east"], done.stderr
 
 
 @pytest.mark.slow
-def test_a_mission_fails_in_one_line(trunk):
-    done = run_make(trunk, "mission")
-    (line,) = (line for line in done.stderr.splitlines() if not line.startswith("make"))
+def test_the_design_of_the_bitstream_elaborates(trunk):
+    pytest.importorskip("amaranth_boards")
+    program = """
+from tmesh_hw.boards import BOARDS, build
+print(*BOARDS, "cell" in build.write_circuit(BOARDS["ulx3s-25f-tensor"]))
+"""
+    done = run_python(trunk, "-c", program)
+    assert done.stdout.split() == ["ulx3s-25f-tensor", "ecpix5-tensor", "True"], done.stderr
+
+
+@pytest.mark.slow
+def test_a_table_is_fused(trunk):
+    (trunk / "points.dat").write_text("x,y\n1,2\n3,4\n5,9\n", encoding="utf-8")
+    done = run_python(trunk, "-m", "tmesh", "fuse", "points.dat", "--output", "fused.csv")
+    assert done.returncode == 0, done.stderr
+    assert "\n3.0,4.0," in (trunk / "fused.csv").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_the_tests_of_make_test_are_collected(trunk):
+    done = run_python(trunk, "-m", "pytest", "-m", "essential", "--collect-only", "-q")
+    assert done.returncode == 0, done.stdout[-2000:]
+
+
+@pytest.mark.long
+def test_make_test_passes(trunk):
+    done = run_make(trunk, "test", f"PYTEST={sys.executable} -m pytest")
+    assert done.returncode == 0, done.stdout[-2000:]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "cause"),
+    [
+        ("run mission", "not 'trail'"),
+        ("fuse Makefile --kind trail", "lacks that extra"),
+        ("measure area", "lacks that extra"),
+        ("verilog --config ulx3s-25f-trail", "no installed package has the units"),
+    ],
+)
+def test_a_command_of_an_extra_fails_in_one_line(trunk, command, cause):
+    done = run_python(trunk, "-m", "tmesh", *command.split())
+    (line,) = done.stderr.splitlines()
     assert done.returncode != 0
-    assert "lacks the application folders" in line
-
-
-def test_the_names_in_scenarios_are_those_of_the_applications_tables():
-    assert tuple(MOTIONS) == pose_names.MOTION_NAMES
-    assert tuple(MISSIONS) == pose_names.MISSION_NAMES
-    assert tuple(MAP_LIES) == pose_names.MAP_LIE_NAMES
-    assert tuple(TRAIL_LIES) == pose_names.TRAIL_LIE_NAMES
-
-
-def test_the_architecture_names_the_owner_of_each_folder_outside_the_trunk():
-    page = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    lists = re.findall(r"(?m)^- \*\*(application)\*\*: (.+)", page)
-    stated = {path: owner for owner, paths in lists for path in re.findall(r"`([^`]+)`", paths)}
-    assert stated == {locate_package(name).as_posix(): owner for name, owner in OWNERS.items()}
+    assert cause in line

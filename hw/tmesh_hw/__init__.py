@@ -17,7 +17,7 @@ The other packages are:
 - `vendor`, `boards`, `synthesis` and `asic` build for an FPGA or an ASIC process.
 - `catalogue`, `export` and `ip` write Verilog for other designs.
 
-The units for poses are in `tmesh_robots.hw`.
+Other packages add units, blocks and boards; see docs/extending.md.
 """
 
 from tmesh_hw.signal_names import mend_tracer

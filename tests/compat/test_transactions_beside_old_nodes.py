@@ -44,7 +44,7 @@ def load_catch_up(release):
 
     class OldCatchUp(names["CatchUp"]):
         def receive(self, message):
-            with mock.patch.dict(KINDS.data), contextlib.suppress(tmesh.InvalidInput):
+            with mock.patch.dict(KINDS.own), contextlib.suppress(tmesh.InvalidInput):
                 del KINDS["transaction"]
                 yield from super().receive(message)
 

@@ -10,9 +10,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh import InvalidInput
+from tmesh.formats.options import parse_pairs
 from tmesh.fusion import check_report, encode_evidence
 from tmesh_robots.poses.ros.settings import BridgeSettings, parse_domain
-from tmesh_robots.poses.topics.ranges import RangeRules, parse_pairs
+from tmesh_robots.poses.topics.ranges import RangeRules
 from tmesh_robots.poses.topics.transforms import TransformBuffer
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")

@@ -4,12 +4,13 @@ import ast
 
 from tests.sources import MODULES
 from tmesh_hw.digest import SOURCES
+from tmesh_robots.unit_set import POSE_UNITS
 
 HOST = "tmesh.", "tmesh_robots."
 
 
 def test_the_digest_has_all_that_the_gateware_imports() -> None:
-    covered = {source.removesuffix(".py") + "/" for source in SOURCES}
+    covered = {source.removesuffix(".py") + "/" for source in (*SOURCES, *POSE_UNITS.sources)}
     gateware = "tmesh_hw", "tmesh_robots.hw"
     for path in (path for name, path in MODULES.items() if name.startswith(gateware)):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
@@ -17,4 +18,5 @@ def test_the_digest_has_all_that_the_gateware_imports() -> None:
                 for alias in node.names:
                     name = f"{node.module}.{alias.name}.".replace(".", "/")
                     # The helpers change no circuit, only texts of errors, files and pictures.
-                    assert name.startswith((*covered, "tmesh/support/")), (path.name, name)
+                    helpers = "tmesh/support/", "tmesh/core/devices/unit_sets/"
+                    assert name.startswith((*covered, *helpers)), (path.name, name)

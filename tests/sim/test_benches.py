@@ -110,7 +110,7 @@ def test_a_word_selects_benches() -> None:
         "tensor_kronecker",
         "tensor_kronecker_cells",
     }
-    assert select("row_residual") == [("row_residual", 14, 1)]
+    assert select("tensor_weigh") == [("tensor_weigh", 16, 1)]
     assert select("") == [*BENCHES, runner.ETHERNET]
     assert BENCHES[0][0] == "tensor_engine"
 

@@ -22,7 +22,6 @@ from typing import Any, TextIO
 
 from tmesh.support.errors import TMeshError
 from tmesh.support.extras import explain_missing_module
-from tmesh.support.owners import find_owner
 from tmesh.support.plugins import blame_plugin, list_loaded_plugins
 from tmesh.support.progress import announce_compilation
 from tmesh.support.text import escape_controls, format_json
@@ -147,8 +146,8 @@ def _find_outside_cause(error: Exception) -> str | None:
         return reason
     if isinstance(error, ModuleNotFoundError) and not (error.name or "tmesh").startswith("tmesh"):
         return explain_missing_module(str(error.name))
-    if isinstance(error, ModuleNotFoundError) and (owner := find_owner(str(error.name))) != "trunk":
-        return f"this needs {error.name}, but this copy of T-MESH lacks the {owner} folders"
+    if isinstance(error, ModuleNotFoundError) and "." not in (error.name or "."):
+        return f"this needs {error.name}, but this copy of T-MESH lacks that extra"
     if isinstance(error, OSError) and error.errno in _MACHINE_ERRORS:
         return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
     return None

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+import tmesh
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -78,24 +79,20 @@ def parse_view_options(
 
 def parse_sensor(values: list[str] | None) -> "Sensor | None":
     """Build the sensor that the options `--sensor` describe, or None without any."""
-    from tmesh.fusion import Sensor
-
-    return _parse_fields("--sensor", values, Sensor)
+    return _parse_fields("--sensor", values, tmesh.Sensor) if values else None
 
 
 def parse_drift(values: list[str] | None) -> "Drift | None":
     """Build the drift that the options `--drift` describe, or None without any."""
-    from tmesh.fusion import Drift
-
-    return _parse_fields("--drift", values, Drift)
+    return _parse_fields("--drift", values, tmesh.Drift) if values else None
 
 
 def _parse_fields[Noise: ("Sensor", "Drift")](
-    option: str, values: list[str] | None, record: type[Noise]
+    option: str, values: list[str], record: type[Noise]
 ) -> Noise | None:
     names = [field.name for field in dataclasses.fields(record)]
     fields: dict[str, float] = {}
-    for pair in (pair for value in values or [] for pair in value.split(",")):
+    for pair in (pair for value in values for pair in value.split(",")):
         name, _, number = map(str.strip, pair.partition("="))
         if name not in names or name in fields:
             listed = ", ".join(names)

@@ -19,18 +19,19 @@ from tmesh.cli.node_text import (
     read_swarm,
 )
 from tmesh.cli.report.plurals import format_count
+from tmesh.cli.report.views import find_view
 from tmesh.consensus.streams import TickCertificate
 from tmesh.consensus.streams.lineage import Lineage, TrackSummary
 from tmesh.fusion import Value
-from tmesh.fusion.kinds import Evidence
-from tmesh.fusion.plain import describe_evidence, to_plain
+from tmesh.fusion.kinds import KINDS, Evidence
+from tmesh.fusion.plain import describe_evidence
+from tmesh.fusion.plain_types import to_plain
 from tmesh.node.own_frame import find_mismatch
 from tmesh.node.result_text import format_resource
 from tmesh.node.storage.beliefs import uses_agent_numbers
 from tmesh.node.streams.client import ClientStream, ClientTick
 from tmesh.node.streams.lines import describe_certificate, describe_estimate
 from tmesh.node.streams.recording import read_certificates
-from tmesh.support import plugs
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.settings import within
 from tmesh.support.text import escape_controls
@@ -75,11 +76,12 @@ class Tracking:
 
         An empty line abstains, and a bad one ends the stream with `InvalidInput`.
         """
-        descriptor, trail = sys.stdin.fileno(), plugs.TrailLines()
+        descriptor = sys.stdin.fileno()
+        parse_trail = KINDS.require("trail").open_parser() if is_trail else None
 
         def read(line: bytes) -> Evidence | None:
-            if is_trail and line.strip():
-                return trail.parse(parse_json(line))
+            if parse_trail and line.strip():
+                return parse_trail({"evidence": parse_json(line)})
             words = shlex.split(line.decode())
             return parse(words) if words else None
 
@@ -192,10 +194,9 @@ def _format_tick(fields: Mapping[str, Any], stated: Evidence | None = None) -> s
     state += f", now on track {fields['track']}" if fields.get("track_changed") else ""
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
-    if fields["value"] and fields["kind"] == "trail":
-        from tmesh_robots.cli.levels import summarise_levels
-
-        state += f", {summarise_levels(fields['value'])}"
+    view = find_view(fields["kind"])
+    if view and fields["value"] and (summary := view.summarise(fields["value"])):
+        state += f", {summary}"
     name = f"{format_resource(fields['resource'])}, tick {fields['number']}{generation}"
     plain = fields.get("own_value", fields["value"])
     value = format_own_value(plain, stated) or format_value(plain)

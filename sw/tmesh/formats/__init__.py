@@ -2,7 +2,7 @@
 
 `sources` opens files and folders, and applies the `options`. `text` decodes a file, with the help
 of `workbook`, and `tables` parses it. `evidence` interprets it as measurements, and `surveys` as
-the links of a mesh. `npz` reads NumPy archives. `tmesh_robots.poses` reads logs and bags.
+the links of a mesh. `npz` reads NumPy archives. The robots' extra reads logs and bags.
 
 A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
 No reader guesses an encoding or a unit, and only the robots' logs may have a torn end.

@@ -1,13 +1,15 @@
 """The kind *attitude*: a rotation, whose unit quaternion q gives the pure 4×4 state q qᵀ."""
 
 import dataclasses
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray, quaternions
 from tmesh.fusion import rays, states
+from tmesh.fusion.plain_types import describe_options, get_tolerance
 from tmesh.fusion.robust_mean import FramesValue, Mean, PureStateKind, check_frames
 
 if TYPE_CHECKING:
@@ -79,3 +81,11 @@ class AttitudeKind(PureStateKind[Attitude]):
 
     def to_result(self, answer: Mean) -> "Rotation | None":
         return None if answer.ray is None else rays.to_rotation(answer.ray)
+
+    def describe_evidence(self, evidence: Attitude) -> dict[str, Any]:
+        options = describe_options(evidence.tolerance_degrees, evidence.frames)
+        return {"evidence": rays.describe_rotation(evidence.rotation), **options}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Attitude:
+        rotation = rays.parse_rotation(fields["evidence"])
+        return Attitude(rotation, get_tolerance(fields), fields.get("frames"))

@@ -9,6 +9,7 @@ import math
 import reprlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, normalise_label, read_label
@@ -152,6 +153,23 @@ class ChoiceKind(Kind[Choice, Preference, str]):
 
     def to_result(self, answer: str) -> str:
         return answer
+
+    def describe_evidence(self, evidence: Choice) -> dict[str, Any]:
+        return {"evidence": read_weights(evidence)}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Any:
+        return read_weights(fields["evidence"])  # a `Choice` would lose the caller's spelling
+
+
+def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]:
+    """Validate an agent's evidence for a choice, and return the weight that it gives each label.
+
+    `choice` is a `Choice`, a single label, or a mapping from labels to weights. A mapping's labels
+    are returned as given, without Unicode normalisation.
+    """
+    weights = (choice if isinstance(choice, Choice) else Choice(choice)).weights
+    labels = choice if isinstance(choice, Mapping) else weights
+    return dict(zip(labels, weights.values(), strict=True))
 
 
 def _measure_entropy(sums: Counter[str]) -> float:

@@ -1,6 +1,8 @@
 """The kind *direction*: a unit vector, which is the Bloch vector of a pure qubit."""
 
 import dataclasses
+from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -8,6 +10,7 @@ import numpy.typing as npt
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray, quaternions, series
 from tmesh.fusion import rays, states
+from tmesh.fusion.plain_types import describe_options, get_tolerance
 from tmesh.fusion.robust_mean import FramesValue, Mean, PureStateKind, check_frames
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -89,3 +92,10 @@ class DirectionKind(PureStateKind[Direction]):
 
     def to_result(self, answer: Mean) -> FloatArray | None:
         return None if answer.ray is None else np.array(answer.ray) / np.linalg.norm(answer.ray)
+
+    def describe_evidence(self, evidence: Direction) -> dict[str, Any]:
+        options = describe_options(evidence.tolerance_degrees, evidence.frames)
+        return {"evidence": list(evidence.vector), **options}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Direction:
+        return Direction(fields["evidence"], get_tolerance(fields), fields.get("frames"))

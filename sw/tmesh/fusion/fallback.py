@@ -34,7 +34,7 @@ def run_fusion[Result](
         raise InvalidInput("this core is closed")
     cause = "unsupported"
     if suits_kind(device.config, kind):
-        core = FusionCore(device)
+        core = kind.core_type(device)
         try:
             result = fuse(core)
         except NotSupported as refusal:
@@ -47,9 +47,9 @@ def run_fusion[Result](
             return result
     model = open_model(kind.config or DEFAULT_ENGINE)
     if device.connection is None:
-        return fuse(FusionCore(model))
+        return fuse(kind.core_type(model))
     _log_once(device.info.device, cause)
-    return fuse(FusionCore(model, fallback=cause))
+    return fuse(kind.core_type(model, fallback=cause))
 
 
 def suits_kind(config: CoreConfig, kind: Kind[Any, Any, Any]) -> bool:

@@ -1,56 +1,27 @@
-"""Evidence and results as the plain types of JSON. A rotation is its quaternion [w, x, y, z]."""
+"""Evidence and values of any kind as JSON objects. Each kind defines its own part."""
 
-from collections.abc import Mapping
+import functools
+from collections.abc import Callable, Mapping
 from typing import Any
 
-import numpy as np
-
-from tmesh.fusion.attitude import Attitude
-from tmesh.fusion.choice import Choice
-from tmesh.fusion.direction import Direction
-from tmesh.fusion.frames import Frames
-from tmesh.fusion.kinds import Evidence, list_user_kinds
-from tmesh.fusion.point import Point
-from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
-from tmesh.fusion.transactions.kind import Ruling, Transaction
+from tmesh.fusion.kinds import KINDS, Evidence, check_kind, match_kind
 from tmesh.fusion.value import Value
-from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
+#: Parses a JSON object with the key `evidence`.
+type EvidenceParser = Callable[[Mapping[str, Any]], Evidence | None]
 
-def to_plain(result: Any) -> Any:
-    """Convert a result (map, label, ruling, array, rotation, or frames) to JSON types."""
-    if result is None or isinstance(result, str):
-        return result
-    if isinstance(result, Ruling):
-        return {"name": result.name, "verdict": result.verdict}
-    if isinstance(result, Mapping):
-        return {str(agent): to_plain(frame) for agent, frame in result.items()}
-    if hasattr(result, "as_quat"):
-        return describe_rotation(result)
-    if isinstance(result, np.ndarray):
-        return result.tolist()
-    if isinstance(result, plugs.TrailMap):
-        return plugs.describe_trail_map(result)
-    return plugs.describe_map(result) if isinstance(result, plugs.Map) else result
+
+def describe_result(value: Value) -> Any:
+    """Convert a value's result to JSON types."""
+    return None if value.result is None else KINDS[value.kind].describe_result(value.result)
 
 
 def describe_value(value: Value) -> dict[str, Any]:
-    """Describe a value as a JSON object with `kind`, `value`, and its three flags.
-
-    A value of trails also has `reasons`, by agent.
-    """
+    """Describe a value as a JSON object with `kind`, `value`, three flags, and a kind's details."""
     flags = {"backed": value.backed, "contested": value.contested, "ambiguous": value.ambiguous}
-    if value.kind == "trail":
-        reasons = {str(agent): reason.value for agent, reason in value.reasons.items()}
-        return {
-            "kind": "trail",
-            "value": plugs.describe_chart(value.answer),
-            **flags,
-            "reasons": reasons,
-        }
-    plain = plugs.describe_atlas(value.answer) if value.kind == "map" else to_plain(value.result)
-    return {"kind": value.kind, "value": plain, **flags}
+    fields = {"kind": value.kind, "value": None, **flags}
+    return fields | KINDS[value.kind].describe_value(value) if value.kind else fields
 
 
 def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
@@ -59,47 +30,14 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     The key `evidence` holds the measurement, and other keys hold its kind and options. Evidence of
     no other kind counts as a choice. Raises `InvalidInput` if that choice is invalid.
     """
-    match evidence:
-        case None:
-            return {"evidence": None}
-        case Point():
-            return {"kind": "point", "evidence": list(evidence.coordinates)}
-        case Transaction(name, belief):
-            return {"kind": "transaction", "evidence": {"name": name, "belief": belief}}
-        case Frames():
-            fields = {"kind": "frames", "evidence": to_plain(evidence.links)}
-            fields["one_sided"] = evidence.one_sided
-        case Direction():
-            fields = {"kind": "direction", "evidence": list(evidence.vector)}
-        case Attitude():
-            fields = {"kind": "attitude", "evidence": to_plain(evidence.rotation)}
-        case Choice() | Mapping() | str():  # before the cases that load poses
-            return {"evidence": read_weights(evidence)}
-        case plugs.Trail() | plugs.TrailReport():
-            return {"kind": "trail", "evidence": plugs.describe_trail(evidence)}
-        case plugs.Sightings():
-            return {"kind": "map", "evidence": plugs.describe_sightings(evidence)}
-        case _:
-            return {"evidence": read_weights(evidence)}
-    if frames := getattr(evidence, "frames", None):
-        fields["frames"] = frames.encoded.hex()
-    return {**fields, "tolerance_degrees": evidence.tolerance_degrees}
+    if evidence is None:
+        return {"evidence": None}
+    kind = match_kind(evidence) or KINDS["choice"]
+    fields = kind.describe_evidence(evidence)
+    return fields if kind.name == "choice" else {"kind": kind.name} | fields
 
 
-def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]:
-    """Validate an agent's evidence for a choice, and return the weight that it gives each label.
-
-    `choice` is a `Choice`, a single label, or a mapping from labels to weights. A mapping's labels
-    are returned as given, without Unicode normalisation.
-    """
-    weights = (choice if isinstance(choice, Choice) else Choice(choice)).weights
-    labels = choice if isinstance(choice, Mapping) else weights
-    return dict(zip(labels, weights.values(), strict=True))
-
-
-def parse_evidence(
-    fields: Mapping[str, Any], lines: "plugs.TrailLines | None" = None
-) -> Evidence | None:
+def parse_evidence(fields: Mapping[str, Any]) -> Evidence | None:
     """Build evidence from the JSON object `fields`, in which only the key `evidence` is required.
 
     - evidence: the measurement. If it is null, the agent abstains, and the result is None.
@@ -109,43 +47,25 @@ def parse_evidence(
       It turns the measurement into the common frame.
     - one_sided: for the kind "frames", whether a link counts if only one end reports it.
 
-    `lines` holds the trail of a stream's earlier lines, to which `fields` may append.
-
     Raises `InvalidInput` if the kind is unknown, or if the keys do not give valid evidence of it.
     """
-    kind = checks.choice("kind", fields.get("kind", "choice"), list_user_kinds())
-    data, tolerance = fields["evidence"], fields.get("tolerance_degrees", DEFAULT_TOLERANCE_DEGREES)
-    frames = fields.get("frames")
-    if frames is not None:
+    return _parse_with(lambda kind: KINDS[kind].parse_evidence, fields)
+
+
+def open_parser() -> EvidenceParser:
+    """Return `parse_evidence` for one stream, whose lines may build on earlier ones."""
+    return functools.partial(_parse_with, functools.cache(lambda kind: KINDS[kind].open_parser()))
+
+
+def _parse_with(
+    find_parser: Callable[[str], EvidenceParser], fields: Mapping[str, Any]
+) -> Evidence | None:
+    kind = check_kind("kind", fields.get("kind", "choice"))
+    if (frames := fields.get("frames")) is not None:
         if kind not in ("direction", "attitude"):
             raise InvalidInput(f"frames: they turn directions and attitudes, not the kind {kind}")
-        frames = _parse_frames(frames)
-    if data is None:
-        return None
-    if kind == "choice":
-        return read_weights(data)
-    if kind == "trail":
-        return plugs.parse_trail(data) if lines is None else lines.parse(data)
-    if kind == "map":
-        return plugs.parse_sightings(data)
-    if kind == "transaction":
-        return _parse_transaction(data)
-    if kind == "point":
-        return Point(data)
-    if kind == "direction":
-        return Direction(data, tolerance, frames)
-    if kind == "attitude":
-        return Attitude(parse_rotation(data), tolerance, frames)
-    if not isinstance(data, dict) or not all(key.isdecimal() and len(key) < 9 for key in data):
-        raise InvalidInput("evidence: frames need a quaternion for each neighbour's number")
-    links = {int(neighbour): parse_rotation(link) for neighbour, link in data.items()}
-    return Frames(links, tolerance, fields.get("one_sided", False))
-
-
-def _parse_transaction(data: Any) -> Transaction:
-    if not isinstance(data, dict) or data.keys() != {"name", "belief"}:
-        raise InvalidInput("evidence: a transaction has exactly the keys `name` and `belief`")
-    return Transaction(**data)
+        fields = {**fields, "frames": _parse_frames(frames)}
+    return None if fields["evidence"] is None else find_parser(kind)(fields)
 
 
 def _parse_frames(digits: Any) -> Value:

@@ -8,6 +8,8 @@ import dataclasses
 import statistics
 import struct
 import sys
+from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -111,6 +113,12 @@ class PointKind(Kind[Point, Ranks, Ranks]):
 
     def to_result(self, answer: Ranks) -> FloatArray:
         return np.array([_to_number(rank) for rank in answer])
+
+    def describe_evidence(self, evidence: Point) -> dict[str, Any]:
+        return {"evidence": list(evidence.coordinates)}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Point:
+        return Point(fields["evidence"])
 
 
 def _to_rank(number: float) -> int:

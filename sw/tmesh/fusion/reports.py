@@ -10,7 +10,8 @@ from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
-from tmesh.fusion.kinds import KINDS, TRAIL_CODE, AgentEvidence, AnyKind, Evidence, read_kind
+from tmesh.fusion.kinds import KINDS, AgentEvidence, AnyKind, Evidence, match_kind, read_kind
+from tmesh.fusion.tracking import TrackingKind
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -24,8 +25,8 @@ MAX_REPORT_BYTES = 60_000
 # so that a Byzantine author cannot fill the memory.
 _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 
-# Trails are longer and slow to read. This cache holds three ticks of 160 robots, in at most 20 MB.
-_CACHED_TRAILS, _TRAIL_CODE = 512, bytes([TRAIL_CODE])
+# Tracked reports are long and slow to read. This holds three ticks of 160 trails, in at most 20 MB.
+_CACHED_TRACKED = 512
 
 # A ledger reads each report three or four times. This cache holds a team's slot, in at most 10 MB.
 _CACHED_BLOCKS = 32
@@ -61,14 +62,9 @@ def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
     """
     rounded: Decoded = {}
     examples = {type(entry): entry for entry in evidence}  # a kind accepts whole types
-    kinds = {
-        own: next((name for name, kind in KINDS.items() if kind.accepts(entry)), None)
-        for own, entry in examples.items()
-        if not isinstance(entry, str | Mapping | None)
-    }
-    for name in filter(None, dict.fromkeys(kinds.values())):
-        kind = KINDS[name]
-        batch = {i: entry for i, entry in enumerate(evidence) if kinds.get(type(entry)) == name}
+    kinds = {own: match_kind(entry) for own, entry in examples.items()}
+    for kind in filter(None, dict.fromkeys(kinds.values())):
+        batch = {i: entry for i, entry in enumerate(evidence) if kinds[type(entry)] is kind}
         if reports := kind.round_batch([*batch.values()]):
             rounded |= {agent: (kind, report) for agent, report in zip(batch, reports, strict=True)}
     for agent, entry in enumerate(evidence):
@@ -97,8 +93,8 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
     if not isinstance(encoded, bytes):
         raise InvalidInput(f"a report must be bytes, not {type(encoded).__name__}")
     checks.integer("author", author, 0, agents - 1)
-    if is_trail(encoded):
-        kind, report = _parse_cached_trail(encoded)
+    if is_tracked(encoded):
+        kind, report = _parse_cached_tracked(encoded)
     elif len(encoded) <= _MAX_CACHED_BYTES:
         kind, report = _parse_cached_report(encoded)
     else:
@@ -107,9 +103,17 @@ def decode_report(encoded: bytes, author: int, agents: int) -> tuple[AnyKind, Re
     return kind, report
 
 
-def is_trail(report: bytes) -> bool:
-    """Tell whether a report is of the kind trail."""
-    return report.startswith(_TRAIL_CODE)
+def is_tracked(report: bytes) -> bool:
+    """Tell whether a report is of a `TrackingKind`, without decoding it."""
+    try:
+        return bool(report) and _is_tracking_code(report[:1])
+    except InvalidInput:
+        return False
+
+
+@functools.cache
+def _is_tracking_code(code: bytes) -> bool:
+    return isinstance(read_kind(Reader(code)), TrackingKind)
 
 
 def is_block(report: bytes) -> bool:
@@ -147,9 +151,8 @@ def _read_favourite(encoded: bytes) -> str | None:
 
 
 def _find_kind(evidence: object) -> AnyKind:
-    for kind in KINDS.values():
-        if kind.accepts(evidence):
-            return kind
+    if kind := match_kind(evidence):
+        return kind
     types = ", ".join(
         kind.evidence_type.__name__ for kind in KINDS.values() if not kind.is_internal
     )
@@ -168,6 +171,6 @@ def _parse_report(encoded: bytes) -> tuple[AnyKind, Report[Any]]:
 
 
 _parse_cached_report = functools.lru_cache(maxsize=_CACHED_REPORTS)(_parse_report)
-_parse_cached_trail = functools.lru_cache(maxsize=_CACHED_TRAILS)(_parse_report)
+_parse_cached_tracked = functools.lru_cache(maxsize=_CACHED_TRACKED)(_parse_report)
 _parse_cached_block = functools.lru_cache(maxsize=_CACHED_BLOCKS)(_parse_report)
 _read_cached_favourite = functools.lru_cache(maxsize=_CACHED_REPORTS)(_read_favourite)

@@ -8,10 +8,10 @@ from typing import Any, Self
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
-from tmesh.fusion.kinds import KINDS, AnyKind, find_simple_kind, read_kind
+from tmesh.fusion.kinds import KINDS, AnyKind, find_kind, get_tracking, read_kind
 from tmesh.fusion.robust_mean import check_frames
 from tmesh.fusion.transactions.kind import Ruling, Transaction, is_ruling_on
-from tmesh.support import checks, plugs
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 #: The encoded value of a section without witnesses.
@@ -67,25 +67,25 @@ class Value:
         return bool(self.kind) and KINDS[self.kind].is_ambiguous(self.answer)
 
     @property
-    def reasons(self) -> "Mapping[int, plugs.Reason]":
+    def reasons(self) -> Mapping[int, Any]:
         """For trails, why each witness without a pose has none. It is empty for other kinds."""
-        return dict(self.answer.reasons) if self.kind == "trail" else {}
+        return dict(kind.get_reasons(self.answer)) if (kind := get_tracking(self.kind)) else {}
 
     @property
     def checkpoint(self) -> bytes:
         """For a tick of trails that advanced the track, the filter's new state; else empty."""
-        return self.answer.checkpoint if self.kind == "trail" else b""
+        return kind.get_checkpoint(self.answer) if (kind := get_tracking(self.kind)) else b""
 
     @property
     def track(self) -> str | None:
         """For trails, `TrailMap.track`. A track keeps its name through ticks without any pose."""
-        return self.answer.track if self.kind == "trail" else None
+        return kind.get_track(self.answer) if (kind := get_tracking(self.kind)) else None
 
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""
         head, answer = self.encoded[:_HEAD_BYTES], self.encoded[_HEAD_BYTES:]
-        if kind := find_simple_kind(head):
+        if kind := find_kind(head):
             answer = kind.cut_signed(answer)
         return hashlib.sha256(_DIGEST_PREFIX + head + answer).digest()
 
@@ -163,7 +163,7 @@ def is_undecided(value: Value) -> bool:
 
 def make_provisional(value: Value) -> Value:
     """Return what a caller may see of `value` before a quorum has voted."""
-    kind = find_simple_kind(value.encoded)
-    if kind is None:
+    kind = find_kind(value.encoded)
+    if kind is None or (answer := kind.make_provisional(value.answer)) is value.answer:
         return value
-    return Value.from_answer(kind, kind.make_provisional(value.answer), value.backed)
+    return Value.from_answer(kind, answer, value.backed)

@@ -37,7 +37,6 @@ from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
 from tmesh.node.streams.server import serve_stream
-from tmesh.node.warm_up import GEOMETRIC_KINDS
 from tmesh.support.errors import FileError, InvalidInput, LinkError, TMeshError
 
 log = logging.getLogger("tmesh.node")
@@ -246,7 +245,7 @@ async def _import_rotations(command: dict[str, Any]) -> None:
     """Import SciPy in a thread if a command's evidence needs it, so that the node runs on."""
     for name, fields in command.items():
         kind = fields.get("kind") if isinstance(fields, dict) else None
-        if name == "certify_frames" or kind in (*GEOMETRIC_KINDS, "trail"):
+        if name == "certify_frames" or kind not in (None, "choice", "point", "transaction"):
             await asyncio.to_thread(importlib.import_module, "scipy.spatial.transform")
 
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from tmesh.consensus.finality.labels import check_labels
 from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import Choice
+from tmesh.fusion.choice import read_weights
 from tmesh.fusion.kinds import Evidence
-from tmesh.fusion.plain import read_weights
 
 log = logging.getLogger("tmesh.node")
 

@@ -12,7 +12,8 @@ from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.fusion import Value
 from tmesh.fusion.kinds import Evidence
-from tmesh.fusion.plain import describe_value, to_plain
+from tmesh.fusion.plain import describe_value
+from tmesh.fusion.plain_types import to_plain
 from tmesh.fusion.rays import parse_rotation
 from tmesh.fusion.transactions.causes import Undecided, name_possible_causes
 from tmesh.fusion.transactions.kind import Transaction

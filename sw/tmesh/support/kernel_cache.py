@@ -13,9 +13,9 @@ import numpy as np
 from numba.core import caching
 
 from tmesh.support.errors import FileError
+from tmesh.support.extensions import TRUNK
 from tmesh.support.locks import hold_lock
 from tmesh.support.machine_code import locate_kernels, report_failure
-from tmesh.support.owners import PACKAGES
 from tmesh.support.progress import report_compilation
 
 #: The most seconds to wait for another process that compiles a kernel.
@@ -124,7 +124,7 @@ def _list_globals(function: Callable[..., Any]) -> Iterator[object]:
     yield getattr(function, "__wrapped__", None)
     yield from (getattr(kind, "_fields", None) for kind in function.__annotations__.values())
     names = list(_list_names(function.__code__))
-    packages = function.__module__.partition(".")[0], *PACKAGES
+    packages = function.__module__.partition(".")[0], *TRUNK
     for value in map(function.__globals__.get, names):
         if inspect.ismodule(value) and value.__name__.partition(".")[0] in packages:
             yield from map(vars(value).get, names)

@@ -12,19 +12,13 @@ from typing import Any
 def load_on_demand(module: str, table: Mapping[str, str]) -> Callable[[str], Any]:
     """Return a `__getattr__` (PEP 562) for `module`, which imports the names in `table`.
 
-    The table maps each source module to its names, separated by spaces. ``alias=name`` offers a
-    name under an alias.
+    The table maps each source module to its names, separated by spaces.
     """
-    sources = {}
-    for source, members in table.items():
-        for member in members.split():
-            alias, _, name = member.partition("=")
-            sources[alias] = source, name or alias
+    sources = {name: source for source, names in table.items() for name in names.split()}
 
-    def load_name(alias: str) -> Any:
-        if alias not in sources:
-            raise AttributeError(f"module {module!r} has no attribute {alias!r}")
-        source, name = sources[alias]
-        return getattr(importlib.import_module(source), name)
+    def load_name(name: str) -> Any:
+        if name not in sources:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(sources[name]), name)
 
     return load_name

@@ -13,7 +13,7 @@ from types import ModuleType
 from typing import Any
 
 from tmesh.support.errors import InvalidInput
-from tmesh.support.owners import PACKAGES
+from tmesh.support.extensions import list_packages
 from tmesh.support.user_code import digest_bytes, digest_loaded, scan_imports
 
 #: The module of a plug-in file is called by this prefix and digests of its path and its content.
@@ -118,7 +118,7 @@ def list_loaded_plugins() -> list[str]:
 
 def _list_user_classes(cls: type) -> list[type]:
     """List `cls` and its base classes, except those from T-MESH or the standard library."""
-    ours = [base for base in cls.__mro__ if base.__module__.partition(".")[0] in PACKAGES]
+    ours = [base for base in cls.__mro__ if base.__module__.partition(".")[0] in list_packages()]
     inherited = {ancestor for base in ours for ancestor in base.__mro__}
     return [
         base

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import NamedTuple
 
-from tmesh.support.owners import PACKAGES
+from tmesh.support.extensions import list_packages
 
 _INSTALL_FOLDERS = frozenset({"site-packages", "dist-packages"})
 
@@ -93,7 +93,7 @@ def _find_user_roots(top: str) -> list[Path]:
     The list is empty for an installed package, for T-MESH itself, and for an unknown module.
     """
     try:
-        spec = None if top in PACKAGES else importlib.util.find_spec(top)
+        spec = None if top in list_packages() else importlib.util.find_spec(top)
     except ImportError, ValueError:
         return []
     if spec is None:

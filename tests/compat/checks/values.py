@@ -14,13 +14,13 @@ from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.fusion import Value
-from tmesh.fusion.plain import describe_value, to_plain
+from tmesh.fusion.plain import describe_result, describe_value
 
 
 def check_encoded_value(released: dict[str, Any]) -> None:
     value = Value.decode(bytes.fromhex(released["encoded"]))
     result = describe_value(value) | {"encoded": value.encoded.hex(), "digest": value.digest.hex()}
-    check_stored_value(to_plain(value.result), released["value"])
+    check_stored_value(describe_result(value), released["value"])
     check_stored_value(result, {key: released[key] for key in released.keys() - {"value"}})
 
 
@@ -55,7 +55,7 @@ def check_gossip_certificate(digest: str, scenario: str = "gossip") -> None:
     certificate = SlotCertificate.decode(bytes.fromhex(answer["certificate"]))
     certificate.verify(Genesis.decode(bytes.fromhex(run["genesis"])))
     assert certificate.verdict.digest.hex() == digest
-    assert to_plain(certificate.verdict.result) == answer["value"]
+    assert describe_result(certificate.verdict) == answer["value"]
 
 
 def check_meaning(released):

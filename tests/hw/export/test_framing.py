@@ -71,6 +71,7 @@ def check_framing(name, flag_word, run):
     assert saturated[is_cut].all()
 
 
+@pytest.mark.robots
 def test_every_block_is_checked() -> None:
     """The bench of the solvers of a chosen size checks their own framing."""
     assert {*SMALL, "parallel-jacobi"} == blocks().keys()

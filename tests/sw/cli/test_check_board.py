@@ -80,7 +80,7 @@ def test_a_wrong_bit_fails_its_command_alone(config, command, integer, name, cap
 )
 def test_a_stuck_bit_in_a_table_of_relax_fails_it(command, field, capsys):
     def stick(*_):
-        board._engine.relax.tables[command][field] |= 1
+        board._engine.units.relax.tables[command][field] |= 1
 
     with ModelledBoard("ecpix5-trail", stick) as board:
         assert main(["check", "board", board.device]) == 1

@@ -3,9 +3,9 @@
 import json
 from pathlib import Path
 
+from tests.samples import SAMPLES
 from tmesh import Point, Transaction, open_core
 from tmesh.fusion import collapse, encode_evidence
-from tmesh.fusion.samples import SAMPLES
 
 PATH = Path(__file__).parents[3] / "docs/fusion-vectors.json"
 

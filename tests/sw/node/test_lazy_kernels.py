@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 import tmesh
+from tests.samples import SAMPLES
 from tests.waiting import PATIENCE
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.fusion import encode_evidence
-from tmesh.fusion.samples import SAMPLES
 from tmesh.node import testnet, warm_up
 
 from .links import find_free_port
@@ -32,7 +32,7 @@ def loads(monkeypatch):
     run_inline = InlineClock.run_in_executor
 
     def run(loop, executor, function, *arguments):
-        if function is not warm_up._compile_geometry:
+        if function is not warm_up._compile_geometry and getattr(function, "args", 0) != ("map",):
             return run_inline(loop, executor, function, *arguments)
         starts.append(loop.time())
         future = loop.create_future()

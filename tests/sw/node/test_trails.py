@@ -20,7 +20,6 @@ from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address
 from tmesh.node.home import SWARM
 from tmesh.node.members import Swarm
@@ -62,7 +61,7 @@ def compilations(monkeypatch):
     starts, run_inline = [], InlineClock.run_in_executor
 
     def run(loop, executor, function, *arguments):
-        if function is not warm_up._compile_trails:
+        if getattr(function, "args", None) != ("trail",):
             return run_inline(loop, executor, function, *arguments)
         starts.append(loop.time())
         future = loop.create_future()

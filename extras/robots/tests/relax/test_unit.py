@@ -77,9 +77,9 @@ def test_a_link_has_its_flag_and_seed_in_the_padding_of_release_0_4() -> None:
 @pytest.mark.slow  # the host's kernel compiles
 def test_the_self_test_finds_a_unit_that_ignores_seeds() -> None:
     device = ModelledEngine(SMALL)
-    execute, zero = device.engine.relax.execute, np.zeros(1, np.int64)
+    execute, zero = device.engine.units.relax.execute, np.zeros(1, np.int64)
     padding = {"exempt": zero, "mixed_seed": zero}
-    device.engine.relax.execute = lambda command, records: execute(
+    device.engine.units.relax.execute = lambda command, records: execute(
         command, records | padding if command == Command.WRITE_BODY_LINKS else records
     )
     [check] = [check for check in list_checks(SMALL) if check.name == "RELAX"]
@@ -137,9 +137,11 @@ def test_a_refused_packet_changes_nothing() -> None:
     model, refused = EngineModel(config), set()
 
     def read_memories() -> list[np.ndarray]:
-        tables = [column for table in model.relax.tables.values() for column in table.values()]
-        slots = model.relax.coordinates, model.relax.momenta, model.relax.silenced
-        return [np.copy(each) for each in (*tables, *slots, model.relax.mixed_seed)]
+        tables = [
+            column for table in model.units.relax.tables.values() for column in table.values()
+        ]
+        slots = model.units.relax.coordinates, model.units.relax.momenta, model.units.relax.silenced
+        return [np.copy(each) for each in (*tables, *slots, model.units.relax.mixed_seed)]
 
     for request in draw_requests(config, rng, 0):
         before, reply = read_memories(), model.execute(packet(config, *request))

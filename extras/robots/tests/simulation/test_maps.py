@@ -9,9 +9,9 @@ from scipy.spatial.distance import pdist
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tmesh.simulation.adversaries.colluders import COLLUDERS
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.simulation.false_worlds import MAP_LIES
 
 
 def run_swarm(question: dict[str, Any], **keys: Any) -> SectionResult:
@@ -44,7 +44,7 @@ def test_an_honest_swarm_certifies_the_true_map(sensor: str) -> None:
 
 
 #: The colluders that change their sightings. The others act alike in every kind of question.
-LIARS = ["evidence", "equivocate", *(name for name, kind in COLLUDERS.items() if kind.map_lie)]
+LIARS = ["evidence", "equivocate", *MAP_LIES]
 
 
 @pytest.mark.slow_cases(colluder=["landmarks", "bend", "slide", "fold-quietly"])

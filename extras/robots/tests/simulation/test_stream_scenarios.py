@@ -8,7 +8,7 @@ import pytest
 
 from tmesh.cli import main
 from tmesh.simulation.swarm import Scenario, StreamResult, run
-from tmesh.simulation.swarm.stream import LIARS
+from tmesh.simulation.swarm.stream import list_stream_liars
 from tmesh.simulation.swarm.unused import find_unused_settings
 
 POINTS = Scenario(
@@ -72,8 +72,10 @@ def test_killed_agents_come_back_and_never_certify_a_second_value():
     assert result.disagreements == 0
 
 
-@pytest.mark.slow_cases(kind=set(LIARS) - {"equivocate", "evidence", "mute", "selective", "shift"})
-@pytest.mark.parametrize("kind", sorted(LIARS))
+@pytest.mark.slow_cases(
+    kind=set(list_stream_liars()) - {"equivocate", "evidence", "mute", "selective", "shift"}
+)
+@pytest.mark.parametrize("kind", sorted(list_stream_liars()))
 def test_one_liar_in_four_neither_moves_the_point_nor_stops_the_stream(kind):
     result = simulate(byzantine={kind: [2]}, seconds=2)
     assert result.byzantine == (2,)

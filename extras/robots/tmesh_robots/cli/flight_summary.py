@@ -1,6 +1,6 @@
 """The summary rows of a simulated stream of trails."""
 
-from tmesh.cli.report.run_summary import Row
+from tmesh.cli.report.views import Row
 from tmesh_robots.cli.levels import list_level_rows
 from tmesh_robots.cli.map_outcome import describe_errors
 from tmesh_robots.simulation.logbook import Logbook

@@ -55,7 +55,7 @@ def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Re
     }
     return {
         "group": {TIME: format_instant(round(tick.time * 1e6))},
-        "value": convert_map(names, value) if value else None,
+        "value": convert_map("trail", names, value) if value else None,
         "frame": None if frame is None else names[frame],
         "track": fused.verdict.track,
         "deviations": deviations,

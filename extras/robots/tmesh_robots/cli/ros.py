@@ -154,6 +154,7 @@ def ros(
     import os
     import signal
 
+    from tmesh.formats.options import parse_pairs
     from tmesh.fusion import Sensor
     from tmesh.node.client import Client
     from tmesh.node.service import list_stop_signals
@@ -165,7 +166,7 @@ def ros(
         parse_kinds,
         parse_remaps,
     )
-    from tmesh_robots.poses.topics.ranges import RangeRules, parse_pairs
+    from tmesh_robots.poses.topics.ranges import RangeRules
 
     kinds = parse_kinds(resources)
     if hertz is None:

@@ -18,18 +18,14 @@ from tmesh_sim.payload_rows import fields, ports, rows
 PAIRS = 10
 
 
-def draw_pose_workload(block: GossipBlock | RegistrationBlock | RelaxBlock, count: int) -> Stimulus:
-    """Return `count` sweeps or sets of points for `block`. RELAX always gets two sweeps."""
-    if isinstance(block, GossipBlock):
-        return _time_sweeps(block, count)
-    if isinstance(block, RelaxBlock):
-        return _time_relaxation(block)
+def draw_sets(block: RegistrationBlock, count: int) -> Stimulus:
+    """Return a workload of `count` sets of points."""
     interval, latency = pace(block)
     operands = _set_rows(np.random.default_rng(0), count, block.f)
     return Stimulus(operands, count, interval, latency + PAIRS)
 
 
-def _time_sweeps(block: GossipBlock, count: int) -> Stimulus:
+def time_sweeps(block: GossipBlock, count: int) -> Stimulus:
     """Return a workload of `count` sweeps. Links wait for each other, so a simulation times it."""
     operands = _sweep_rows(np.random.default_rng(0), count, block)
     setup = block.agents + block.links
@@ -40,8 +36,8 @@ def _time_sweeps(block: GossipBlock, count: int) -> Stimulus:
     return Stimulus(operands, 2 * count, (total - latency) / (count - 1), latency, setup)
 
 
-def _time_relaxation(block: RelaxBlock) -> Stimulus:
-    """Return a workload of sweeps, each between two reads of all slots. A simulation times it."""
+def time_relaxation(block: RelaxBlock, count: int) -> Stimulus:
+    """Return two sweeps for any `count`, each between two reads. A simulation times them."""
     setup, sweep, reads = build_ring(block, np.random.default_rng(0))
     operands, answers = np.concatenate([setup, reads, *[sweep, reads] * 2]), len(reads) + 1
     with VerilatedCore(ports(block), simulation_verilog(block)) as core:

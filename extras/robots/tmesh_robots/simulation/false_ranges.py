@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.support import checks, plugs
+from tmesh.support import checks
+from tmesh_robots.poses.trails.messages.report import MAX_TARGETS
 from tmesh_robots.simulation.geometry import compute_distances, turn_about_z
 
 if TYPE_CHECKING:
@@ -98,7 +99,7 @@ def invent_links(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -
     for liar in np.flatnonzero(lying):
         nearest = np.argsort(distances[liar].mean(axis=1))
         unheard = nearest[~links[liar, nearest] & (nearest != liar)]
-        for peer in unheard[: plugs.MAX_TARGETS - links[liar].sum()]:
+        for peer in unheard[: MAX_TARGETS - links[liar].sum()]:
             ranges[liar, peer] = invented[min(liar, peer), max(liar, peer)]
     return dataclasses.replace(flight, ranges=ranges)
 

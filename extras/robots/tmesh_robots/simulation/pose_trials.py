@@ -2,9 +2,11 @@
 
 import dataclasses
 import math
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar, get_args
 
+import numpy as np
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
@@ -12,33 +14,60 @@ from tmesh.formats import EvidenceTable, ReadOptions
 from tmesh.fusion import Sightings, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
+from tmesh.simulation.swarm.question import Question
+from tmesh.simulation.swarm.sensors import Extra
 from tmesh.simulation.swarm.trials import Trial
+from tmesh.support import checks
 from tmesh_robots.poses.logs.files import read_trails
-from tmesh_robots.poses.trails.frontend.trail import Trail
+from tmesh_robots.poses.trails.frontend.trail import Trail, take_snapshot
 from tmesh_robots.simulation.false_ranges import TRAIL_LIES, falsify
 from tmesh_robots.simulation.false_reports import halve_odometry
 from tmesh_robots.simulation.false_worlds import MAP_LIES
 from tmesh_robots.simulation.flights import Flight, draw_flight
+from tmesh_robots.simulation.least_squares import fit_least_squares
+from tmesh_robots.simulation.levels import compare_levels, score_levels
 from tmesh_robots.simulation.logbook import Logbook
 from tmesh_robots.simulation.mishaps import cut_radio, reboot
-from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS, find_keyframe
+from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS, MISSIONS, find_keyframe
+from tmesh_robots.simulation.motions import MOTIONS
+from tmesh_robots.simulation.plain_ranges import fit_plainly
 from tmesh_robots.simulation.scores import OFF_METRES, measure_misses
 from tmesh_robots.simulation.site import SENSORS, Site, Surveyor, get_point, select_placed
 
 
-class MapTrial(Trial):
+class _PoseTrial(Trial):
+    unit = "m"
+    #: The entries of the question's `measures` that the kind accepts.
+    measures: ClassVar[tuple[str, ...]]
+
+    @classmethod
+    def check_question(cls, question: Question) -> None:
+        for extra in question.measures:
+            checks.choice(f"measures: an entry for a {question.kind}", extra, cls.measures)
+
+    def score_value(self, value: Value) -> dict[str, Any]:
+        honest = self._scene.honest
+        return {"placed": len(select_placed(value.result, honest)) / len(honest)}
+
+
+class MapTrial(_PoseTrial):
     """Simulated evidence for a map: each agent sights the agents and landmarks around it.
 
     The ground truth is a `Site`.
     """
 
-    unit = "m"
+    lies = MAP_LIES
+    measures = get_args(Extra)
 
     #: A map is wrong if it places an honest agent farther than this from the truth.
     TOLERANCE_METRES = 2.0
 
     #: A liar without a joint lie multiplies its distances by this factor.
     SHRINK = 0.7
+
+    @classmethod
+    def fit_baseline(cls, truth: Site, evidence: Mapping[int, Any]) -> dict[int | str, FloatArray]:
+        return fit_least_squares(evidence, truth)
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         site: Site = self.truth
@@ -66,13 +95,13 @@ class MapTrial(Trial):
         surveyor = Surveyor(self.truth, sensor, wrong_identities=confusion, measures=extras)
         reports = [surveyor.sight(agent, rng) for agent in range(scene.scenario.agents)]
         for name, lie in MAP_LIES.items():
-            liars = [agent for agent, kind in scene.colluders.items() if kind.map_lie == name]
+            liars = [agent for agent, kind in scene.colluders.items() if kind.joint_lie == name]
             for liar in liars:
                 reports[liar] = surveyor.sight_falsely(liar, lie, liars, rng)
         return reports
 
     def _falsify(self, evidence: Sightings, agent: int) -> Evidence:
-        if self.truth is not None and self._scene.colluders[agent].map_lie:
+        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         seen: dict[Any, Any] = {}
         for key, sighting in evidence.seen.items():
@@ -82,13 +111,36 @@ class MapTrial(Trial):
         return dataclasses.replace(evidence, seen=seen)
 
 
-class TrailTrial(Trial):
+class TrailTrial(_PoseTrial):
     """Simulated evidence for trails: drones fly, and range to each other once a second.
 
     The ground truth is a `Flight` of the last 30 seconds, and `flight` is the whole one.
     """
 
-    unit = "m"
+    lies = TRAIL_LIES
+    measures = "height", "position"
+
+    @classmethod
+    def check_question(cls, question: Question) -> None:
+        super().check_question(question)
+        checks.choice("motion: it", question.motion, list(MOTIONS))
+        if question.mission is not None:
+            checks.choice("mission: it", question.mission, list(MISSIONS))
+
+    @classmethod
+    def fit_baseline(
+        cls, truth: Flight, evidence: Mapping[int, Any]
+    ) -> dict[int | str, FloatArray]:
+        reports = {agent: take_snapshot(trail) for agent, trail in sorted(evidence.items())}
+        return dict(fit_plainly(reports, truth).items())
+
+    def score_value(self, value: Value) -> dict[str, Any]:
+        scores = super().score_value(value)
+        if value.answer is not None and self.question.has_flight:
+            honest = np.isin(range(self._scene.scenario.agents), self._scene.honest)
+            levels = compare_levels(value.answer, self.truth.truth[:, -1], honest)
+            scores["protection"] = score_levels(*levels)
+        return scores
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         """Compare each drone's present odometry, after its correction, with its present place."""
@@ -130,7 +182,7 @@ class TrailTrial(Trial):
         )
         self._lie_start = find_keyframe(question.lie_start if scenario.hertz else None)
         for lie in TRAIL_LIES:
-            if liars := [agent for agent, kind in scene.colluders.items() if kind.trail_lie == lie]:
+            if liars := [agent for agent, kind in scene.colluders.items() if kind.joint_lie == lie]:
                 flight = falsify(flight, liars, lie, seed, self._lie_start)
         for cut in scenario.partitions if question.mission and scenario.hertz else ():
             for group in cut.groups:
@@ -153,6 +205,6 @@ class TrailTrial(Trial):
     def _falsify(self, evidence: Trail, agent: int) -> Evidence:
         if self.truth is not None and self.truth.times[-1] < self._lie_start:
             return evidence
-        if self.truth is not None and self._scene.colluders[agent].trail_lie:
+        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         return halve_odometry(evidence.to_report())

@@ -7,7 +7,8 @@ from functools import partial
 from pathlib import Path
 
 from tmesh.cli.report.plurals import format_count, join_words
-from tmesh.cli.report.run_summary import Row, format_table
+from tmesh.cli.report.run_summary import format_table
+from tmesh.cli.report.views import Row
 from tmesh.consensus.teams.cover import describe_cover
 from tmesh.simulation.payments.market import TransferRequest
 from tmesh.simulation.payments.result import PaymentResult

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from tmesh.cli.report.run_summary import format_run
+from tmesh.cli.report.views import find_view
 from tmesh.simulation.swarm import Question, Scenario, SectionResult
 
 
@@ -30,11 +31,8 @@ class SectionReport:
         answer = result.answers[0]
         if not is_animated(answer.question, path):
             save_picture(result, path)
-        elif answer.question.has_flight:
-            from tmesh_robots.cli.run_animation import save_animation
-            from tmesh_robots.cli.run_trail_panels import TrailScene
-
-            save_animation(TrailScene.collect(result, answer), path)
+        elif view := find_view(answer.question.kind):
+            view.save_animation(result, path)
         elif answer.question.kind == "transaction":
             from tmesh.cli.report.run_transaction_animation import save_transaction_animation
 

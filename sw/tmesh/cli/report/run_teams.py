@@ -7,7 +7,8 @@ from pathlib import Path
 from tmesh.cli.report.glued_summary import describe_parts, list_omissions
 from tmesh.cli.report.host_work import describe_searches
 from tmesh.cli.report.plurals import format_count, join_words
-from tmesh.cli.report.run_summary import Row, format_table
+from tmesh.cli.report.run_summary import format_table
+from tmesh.cli.report.views import Row
 from tmesh.consensus.teams.cover import describe_cover
 from tmesh.simulation.swarm import Scenario
 from tmesh.simulation.teams.result import GluedView, TeamResult

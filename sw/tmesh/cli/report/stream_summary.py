@@ -1,7 +1,8 @@
 """The printed summary of a simulated stream."""
 
 from tmesh.cli.report.plurals import format_count
-from tmesh.cli.report.run_summary import Row, format_table
+from tmesh.cli.report.run_summary import format_table
+from tmesh.cli.report.views import Row, find_view
 from tmesh.simulation.swarm import StreamResult
 
 
@@ -42,10 +43,8 @@ def _list_rows(result: StreamResult) -> list[Row]:
     if result.error is not None:
         unit = f"{result.unit} from the present truth (rms), at most {result.worst_error:,.2f}"
         rows.append(("error", f"{result.error:,.2f}", unit.lstrip()))
-    if result.logbook and result.logbook.digests:
-        from tmesh_robots.cli.flight_summary import list_flight_rows
-
-        rows += list_flight_rows(result.logbook)
+    if view := find_view(result.kind):
+        rows += view.list_stream_rows(result)
     if result.cycles:
         rows.append(("core time", f"{result.cycles:,}", f"cycles on {result.device}"))
     return [

@@ -22,8 +22,7 @@ from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.streams.tracker import Tracker
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import Value, check_report, encode_evidence
-from tmesh.fusion.kinds import Evidence
-from tmesh.support import plugs
+from tmesh.fusion.kinds import Evidence, freeze_evidence
 from tmesh.support.errors import InvalidInput
 
 #: The seconds of ticks that one stored bound covers.
@@ -129,14 +128,13 @@ class StreamAgent:
         `time` is when the evidence was measured, in seconds. After `max_age` seconds from `now`,
         the agent abstains. Raises `InvalidInput` for evidence that other members would refuse.
         """
-        evidence = plugs.take_snapshot(evidence)
+        evidence = freeze_evidence(evidence)
         report = encode_evidence(evidence, self.me)
         check_report(report, self.me, len(self.genesis.keys))
         if len(report) > REPORT_BYTES:
             raise InvalidInput(f"evidence: a stream takes {REPORT_BYTES} bytes, not {len(report)}")
         self._scope.now = now
-        trail = evidence if isinstance(evidence, plugs.TrailReport) else None
-        self.trackers[stream.id].update(report, encode_time(time), max_age, trail)
+        self.trackers[stream.id].update(report, encode_time(time), max_age, evidence)
 
     def connect(self, neighbours: int) -> None:
         """Set the bitmask of the agents in range. Until then, the genesis's links count."""

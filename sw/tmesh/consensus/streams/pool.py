@@ -14,7 +14,7 @@ from tmesh.consensus.streams.items import (
     split_references,
 )
 from tmesh.consensus.wire.bitmasks import bitmap, bits
-from tmesh.fusion.reports import is_trail
+from tmesh.fusion.reports import is_tracked
 
 
 def find_first_proposer(tick: int, size: int) -> int:
@@ -97,7 +97,7 @@ class TickPool:
         for _, lacking in self._incomplete.values():
             lacking.discard(reference)
         is_first = self.openings.setdefault(item.author, item) is item
-        if is_first and is_trail(Opening.decode(item.body).report):
+        if is_first and is_tracked(Opening.decode(item.body).report):
             self._trails += 1
             if self._trails == self._deciders.faults + 1:
                 self.end = self._late_end

@@ -17,7 +17,7 @@ import math
 import statistics
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from tmesh.consensus.sections.effects import Collapse
 from tmesh.consensus.sections.items import Form
@@ -42,9 +42,10 @@ from tmesh.consensus.streams.relay import PRESENCE, StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
+from tmesh.fusion.kinds import Evidence, find_kind, get_tracking
 from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.section import measure_spread
-from tmesh.support import plugs
+from tmesh.fusion.tracking import EvidenceBacklog, TrackingKind
 
 #: The periods that a section waits for the authors of the tick before.
 WINDOW = 1 / 3
@@ -139,8 +140,8 @@ class Tracker:
         # The first opening waits a period, for the user's evidence and the neighbours' openings.
         self._due, self._may_advance = scope.now + self._period, relay.rear >= last
         self._report, self._time, self._stale_at = b"", 0, -math.inf
-        self._trail: plugs.TrailReport | None = None
-        self._backlog = plugs.TrailBacklog(scope.signer.author)
+        self._evidence: Evidence | None = None
+        self._backlogs: dict[bytes, EvidenceBacklog[Any]] = {}  # by the code of a kind that tracks
         self._turns: list[_Turn] = []
         #: The recent ticks in which the agent has not proposed, even if their turns have ended.
         self._unproposed: list[tuple[_Turn, TickPool]] = []
@@ -170,17 +171,14 @@ class Tracker:
                 deadline = min(deadline, turn.pool.end, turn.expiry if turn.estimate else math.inf)
         return deadline
 
-    def update(
-        self, report: bytes, time: int, max_age: float, trail: "plugs.TrailReport | None" = None
-    ) -> None:
-        """Replace the evidence for the next openings. After `max_age` seconds, they abstain.
-
-        `trail` is the decoded report, if that is of a trail.
-        """
+    def update(self, report: bytes, time: int, max_age: float, evidence: Evidence | None) -> None:
+        """Replace the `evidence` and its `report` in the next openings, for `max_age` seconds."""
         self._report, self._time, self._stale_at = report, time, self._scope.now + max_age
-        self._trail = trail
-        if trail is not None:
-            self._backlog.add(trail)
+        self._evidence, code = evidence, report[:1]
+        if isinstance(kind := find_kind(code), TrackingKind):
+            if code not in self._backlogs:
+                self._backlogs[code] = kind.open_backlog(self._scope.signer.author)
+            self._backlogs[code].add(evidence)
 
     def advance(self) -> None:
         """Take each step that is possible now."""
@@ -249,11 +247,10 @@ class Tracker:
     def _note_advance(self, turn: _Turn, verdict: Value, seconds: float, group: set[int]) -> None:
         """Handle an uncertified value that carries a checkpoint, and took `seconds` to compute."""
         if not turn.is_whole and turn.estimate is None:
-            is_same = self._private and group == self._group
-            self._private = (
-                verdict.checkpoint if is_same else plugs.fork_track(verdict.checkpoint, group)
-            )
-            self._group = group
+            kind, checkpoint = _get_kind(verdict), verdict.checkpoint
+            if not (self._private and group == self._group):
+                checkpoint = kind.fork_track(checkpoint, group)
+            self._private, self._group = kind.mark_private(checkpoint), group
         elif seconds > self._period and turn.pool is not None:
             # The next tick would repeat this work, so the other devices get as long again.
             self._rests_until = self._scope.now + seconds
@@ -322,12 +319,14 @@ class Tracker:
         return self._sign(self.reached, Form.OPENING, opening.encode())
 
     def _add_backlog(self, report: bytes) -> bytes:
-        """Add to a trail what the newest checkpoint has missed of it, as in a partition."""
-        if self._trail is None:
+        """Add to a report what the newest checkpoint has missed, as in a partition."""
+        if (backlog := self._backlogs.get(report[:1])) is None:
             return report
         checkpoint, room = self._relay.checkpoints[self._checkpoint], REPORT_BYTES - len(report)
-        trail = self._backlog.attach(self._trail, checkpoint, room)
-        return report if trail is self._trail else encode_evidence(trail, self._scope.signer.author)
+        full = backlog.attach(self._evidence, checkpoint, room)
+        if full is self._evidence:
+            return report
+        return encode_evidence(full, self._scope.signer.author)
 
     def _try_closing(self, turn: _Turn) -> None:
         if turn.pool is None:  # a group's estimates are better, and alike, from equally new reports
@@ -489,8 +488,10 @@ class Tracker:
         reports = {author: opening.report for author, opening in openings.items() if opening.report}
         times = [openings[author].time for author in reports]
         if number is None:
-            proposal = None
-            start = plugs.mark_private(self._private or relay.checkpoints[relay.checkpoints.newest])
+            proposal, start = None, self._private
+            if not start and (newest := relay.checkpoints.newest):
+                verdict = relay.checkpoints.certificates[newest].verdict
+                start = _get_kind(verdict).mark_private(verdict.checkpoint)
         else:
             proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
         agents = len(self._scope.genesis.keys)
@@ -501,3 +502,9 @@ class Tracker:
         if turn.pool is not None:  # the neighbours are computing too
             relay.stop_repairs(turn.tick)
         self._scope.effects.append(job)
+
+
+def _get_kind(verdict: Value) -> TrackingKind[Any, Any, Any]:
+    kind = get_tracking(verdict.kind)
+    assert kind is not None, "only a kind that tracks has checkpoints"
+    return kind

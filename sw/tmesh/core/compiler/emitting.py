@@ -19,9 +19,9 @@ from llvmlite import ir
 from tmesh.core.compiler import loading
 from tmesh.core.compiler.calling import wrap_kernel
 from tmesh.support import machine_code
+from tmesh.support.extensions import locate_sources
 from tmesh.support.files import digest_sources
 from tmesh.support.machine_code import find_processor
-from tmesh.support.owners import locate_sources
 
 INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
@@ -338,8 +338,7 @@ class EmittedKernel:
 def _hash_sources() -> str:
     """Hash all files from which a kernel may take code or constants."""
     digest = hashlib.sha256()
-    sources = "tmesh/core", "tmesh/support/machine_code.py", "tmesh_robots/relax"
-    for source in locate_sources(*sources):
+    for source in locate_sources("tmesh/core", "tmesh/support/machine_code.py"):
         digest_sources(digest, source)
     return digest.hexdigest()
 

@@ -93,7 +93,7 @@ class TensorEngine:
         self._stages = StagedCalls(self._matrices, unit, planner)
         self._passes = PassRunner(self._stages, planner, self._q)
         self.tolerance_check: ToleranceCheck | None = None
-        self.pose_units: Any = None  # `tmesh_robots.units.find_units` keeps them here
+        self.unit_calls: Any = None  # `UnitSet.find_calls` keeps its object here
         self.is_closed = False
 
     @property

@@ -54,7 +54,7 @@ Record = Mapping[str, Bits]
 _ADDRESS, _PAIR, _FLAG, _WIDTH = Bits(16), Bits(16, count=2), Bits(1), Bits(9)
 _LOGARITHM, _POINT = Bits(12, True), Bits(16, True, 2)
 
-#: Fields that have a name from `tmesh_robots.relax.commands` have its meaning too.
+#: A field has the meaning of its namesake in the robots' `relax/commands.py`.
 BODY: Record = {
     "body": _ADDRESS,
     "mobility": Bits(12, True, COORDINATES),

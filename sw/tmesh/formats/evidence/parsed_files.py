@@ -7,9 +7,11 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+import tmesh
 from tmesh.formats.evidence.g2o import is_g2o, is_pyfg, parse_g2o
 from tmesh.formats.evidence.layouts import KNOWN_KEYS, Notation, TableLayout, choose_layout
 from tmesh.formats.evidence.measurements import is_placeholder
+from tmesh.formats.evidence.readers import READERS
 from tmesh.formats.evidence.sighting_columns import (
     find_ends,
 )
@@ -24,7 +26,6 @@ from tmesh.formats.tables.ids import (
 )
 from tmesh.formats.tables.numbers import NO_NUMBER
 from tmesh.formats.tables.table import Column, Row, Table
-from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 
@@ -40,7 +41,7 @@ class ParsedFile(NamedTuple):
     filters: Mapping[Column, str]
     grouping: Sequence[Column]
     one_sided: bool
-    sensor: "plugs.Sensor | None"
+    sensor: "tmesh.Sensor | None"
 
     def split_rows(self) -> dict[tuple[str, ...], Table]:
         """Select the rows, and return those of each question by their shared cells."""
@@ -61,7 +62,7 @@ def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFi
     """Parse files and folders, and keep the rows of a log's instants. Raises `InvalidInput`."""
     if options.kind == "trail":
         raise blame_file(paths[0], "trails are no table of questions; use read_trails")
-    graphs: dict[Path, plugs.Sensor | None] = {}
+    graphs: dict[Path, tmesh.Sensor | None] = {}
 
     def parse(path: Path, text: str) -> Table:
         if is_pyfg(text):
@@ -71,7 +72,7 @@ def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFi
         if options.every is not None:
             raise blame_file(path, "a pose graph has no times; leave out --every")
         if options.kind == "map":
-            table, graphs[path] = plugs.parse_pose_graph(path, text, options.sensor)
+            table, graphs[path] = READERS.require("map").parse_graph(path, text, options)
             return table
         graphs[path] = options.sensor
         return parse_g2o(path, text)

@@ -11,10 +11,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.opinions import measure_entropies
 from tmesh.fusion.sheaf.links import Links
 
 

@@ -5,7 +5,6 @@ import numpy as np
 from tmesh.core.numeric import FloatArray, IntArray, quaternions
 from tmesh.core.tensor.packing import expand
 from tmesh.fusion import states
-from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.collapse import FrameCollapse
@@ -17,6 +16,7 @@ from tmesh.fusion.density.gossip.sweeps import Moment
 from tmesh.fusion.density.hypotheses.selection import ModelSelection
 from tmesh.fusion.density.stages import GossipSnapshot, HyperedgeLevel, Stages
 from tmesh.fusion.frame_mesh import FrameMesh
+from tmesh.fusion.opinions import measure_entropies
 from tmesh.fusion.sheaf import motions
 
 

@@ -2,7 +2,8 @@
 
 import dataclasses
 import unicodedata
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 import numpy as np
 
@@ -153,3 +154,15 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
 
     def to_result(self, answer: Ruling) -> Ruling:
         return answer
+
+    def describe_evidence(self, evidence: Transaction) -> dict[str, Any]:
+        return {"evidence": {"name": evidence.name, "belief": evidence.belief}}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Transaction:
+        data = fields["evidence"]
+        if not isinstance(data, dict) or data.keys() != {"name", "belief"}:
+            raise InvalidInput("evidence: a transaction has exactly the keys `name` and `belief`")
+        return Transaction(**data)
+
+    def describe_result(self, result: Ruling) -> dict[str, str]:
+        return {"name": result.name, "verdict": result.verdict}

@@ -8,6 +8,7 @@ from typing import Any
 from tmesh.consensus.streams import Estimate, StreamName, TickCertificate
 from tmesh.consensus.streams.checkpoints import is_acquisition
 from tmesh.fusion import Value
+from tmesh.fusion.kinds import get_tracking
 from tmesh.fusion.plain import describe_value
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False)
@@ -86,6 +87,6 @@ def _encode_verdict(verdict: Value, time: float) -> bytes:
 @functools.lru_cache(maxsize=8)
 def _describe_verdict(verdict: Value, time: float) -> dict[str, Any]:
     fields = {"time": time, **describe_value(verdict), "verdict": verdict.encoded.hex()}
-    if verdict.kind == "trail":
+    if get_tracking(verdict.kind):
         fields |= {"acquired": is_acquisition(verdict), "track": verdict.track}
     return fields

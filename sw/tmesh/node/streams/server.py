@@ -7,10 +7,9 @@ from functools import partial
 from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
-from tmesh.fusion.plain import parse_evidence
+from tmesh.fusion.plain import open_parser
 from tmesh.node.streams.lines import encode_end, encode_estimate
 from tmesh.node.streams.stream import Stream, Tick
-from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput, TMeshError
 
 #: Parses a line of evidence, and raises `InvalidInput` for a missing or misspelt key.
@@ -30,9 +29,9 @@ async def serve_stream(
     `first` has the command's arguments, which may hold evidence. The first reply has the
     `warnings` about them. Raises `InvalidInput` for a bad line, and `LinkError` if the node stops.
     """
-    lines = plugs.TrailLines()
+    parse_evidence = open_parser()
     if "evidence" in first:
-        stream.update(parse_evidence(first, lines), first.get("time"))
+        stream.update(parse_evidence(first), first.get("time"))
 
     def write(line: bytes) -> None:
         if not writer.is_closing():
@@ -42,7 +41,7 @@ async def serve_stream(
         try:
             while line := await reader.readline():
                 fields = parse(line)
-                stream.update(parse_evidence(fields, lines), fields.get("time"))
+                stream.update(parse_evidence(fields), fields.get("time"))
         except (TMeshError, ValueError) as error:
             stream.fail(error if isinstance(error, TMeshError) else InvalidInput(str(error)))
         except ConnectionError:

@@ -1,6 +1,7 @@
 """Byzantine agents of *sections*. Each runs an honest agent inside, and alters its messages."""
 
 import dataclasses
+import functools
 import random
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -20,7 +21,7 @@ from tmesh.fusion import Value, encode_evidence
 from tmesh.fusion.kinds import AgentEvidence
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.tampering import TamperingStation
-from tmesh.simulation.pose_names import MAP_LIE_NAMES, TRAIL_LIE_NAMES
+from tmesh.simulation.known_trials import TRIALS
 from tmesh.support import plugins
 
 
@@ -46,13 +47,8 @@ class Colluder(SectionAgent):
 
     #: Whether it opens with false evidence.
     lies: ClassVar[bool] = False
-    #: Its joint lie about the links of frames: a key of
-    #: `tmesh.simulation.adversaries.false_links.LINK_LIES`.
-    link_lie: ClassVar[str] = ""
-    #: Its joint lie about a map: a key of `tmesh_robots.simulation.false_worlds.MAP_LIES`.
-    map_lie: ClassVar[str] = ""
-    #: Its joint lie about trails: a key of `tmesh_robots.simulation.false_ranges.TRAIL_LIES`.
-    trail_lie: ClassVar[str] = ""
+    #: The name of the lie that it tells together with its fellows: one of a trial's `lies`.
+    joint_lie: ClassVar[str] = ""
 
     def __init__(self, genesis: Genesis, me: int, collusion: Collusion) -> None:
         super().__init__(genesis, collusion.signers[me])
@@ -339,18 +335,13 @@ class LockHider(LateOpener):
             self._locks[slot, lock.epoch] = lock.encoded
 
 
-def _make_joint_liar(lie: str) -> type[Colluder]:
-    """Build an attacker class that tells `lie`, a key of `LINK_LIES`, `MAP_LIES` or `TRAIL_LIES`.
+@functools.cache
+def make_joint_liar(lie: str) -> type[Colluder]:
+    """Build an attacker class that tells `lie`.
 
     In a question to which the lie does not apply, the attacker simply states false evidence.
     """
-    members = {
-        "link_lie": lie if lie in LINK_LIES else "",
-        "map_lie": lie if lie in MAP_LIE_NAMES else "",
-        "trail_lie": lie if lie in TRAIL_LIE_NAMES else "",
-        "__module__": __name__,
-    }
-    return type("JointLiar", (FalseWitness,), members)
+    return type("JointLiar", (FalseWitness,), {"joint_lie": lie, "__module__": __name__})
 
 
 #: The Byzantine agents that pass on no certificate.
@@ -359,7 +350,7 @@ DROPPERS = (MuteColluder, BlackHole, BitFlipper)
 #: The kinds by their names in a scenario.
 COLLUDERS: dict[str, type[Colluder]] = {
     "evidence": FalseWitness,
-    **{lie: _make_joint_liar(lie) for lie in (*LINK_LIES, *MAP_LIE_NAMES, *TRAIL_LIE_NAMES)},
+    **{lie: make_joint_liar(lie) for lie in LINK_LIES},
     "mute": MuteColluder,
     "black-hole": BlackHole,
     "false-hub": FalseHub,
@@ -375,9 +366,16 @@ COLLUDERS: dict[str, type[Colluder]] = {
 }
 
 
+def list_colluders() -> dict[str, type[Colluder]]:
+    """Return `COLLUDERS` with a liar for each joint lie of any kind. It loads all trials."""
+    lies = (lie for trial in TRIALS.values() for lie in trial.lies)
+    return {lie: make_joint_liar(lie) for lie in lies} | COLLUDERS
+
+
 def find_colluder(name: str) -> type[Colluder]:
     """Return the class of Byzantine agent for an attack's name, or for `module:Class`.
 
     Raises `InvalidInput` for an unknown name.
     """
-    return plugins.named("byzantine", name, Colluder, COLLUDERS)
+    is_known = name in COLLUDERS or ":" in name
+    return plugins.named("byzantine", name, Colluder, COLLUDERS if is_known else list_colluders())

@@ -1,13 +1,13 @@
 """The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
 
 from functools import partial
-from typing import Annotated, Literal, Self, get_args
+from typing import Annotated, Literal, Self
 
 from pydantic import AfterValidator, Field, model_validator
 
-from tmesh.fusion.kinds import list_user_kinds
+from tmesh.fusion.kinds import check_kind
+from tmesh.simulation.known_trials import TRIALS
 from tmesh.simulation.network.channel import Seconds
-from tmesh.simulation.pose_names import MISSION_NAMES, MOTION_NAMES
 from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -17,12 +17,7 @@ Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
 SensorName = Annotated[
     str, AfterValidator(partial(checks.choice, "it", options=list(SENSOR_NOISE)))
 ]
-MotionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=MOTION_NAMES))]
-MissionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=MISSION_NAMES))]
 Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
-
-#: The entries of `measures` that each kind accepts.
-_EXTRAS = {"trail": ("height", "position"), "map": get_args(Extra)}
 
 
 class Question(Settings):
@@ -37,12 +32,12 @@ class Question(Settings):
     A transaction follows the same keys, and its first outcome is a commit.
     """
 
-    kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list_user_kinds()))]
+    kind: Annotated[str, AfterValidator(partial(check_kind, "it"))]
     """`trail`, `map`, `frames`, `transaction`, `direction`, `attitude`, `point` or `choice`."""
-    motion: MotionName = "wander"
+    motion: str = "wander"
     """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
     `level` or `two-groups`."""
-    mission: MissionName | None = None
+    mission: str | None = None
     """For a stream of trails: the pattern that follows `motion` from the first tick on. It is
     `wander`, `level`, `formation`, `ring`, `file` or `winding-file`. In a mission, a partition also
     cuts the ranges."""
@@ -100,9 +95,9 @@ class Question(Settings):
     certificate. After `frames`, each agent measures directions and attitudes in its own frame."""
 
     @model_validator(mode="after")
-    def _check_measures(self) -> Self:
-        for extra in self.measures if self.kind in _EXTRAS else ():
-            checks.choice(f"measures: an entry for a {self.kind}", extra, _EXTRAS[self.kind])
+    def _check_for_kind(self) -> Self:
+        if self.kind in TRIALS:
+            TRIALS[self.kind].check_question(self)
         return self
 
     @model_validator(mode="after")

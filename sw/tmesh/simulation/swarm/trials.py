@@ -3,11 +3,10 @@
 import abc
 import dataclasses
 import math
-import pkgutil
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -18,6 +17,7 @@ from tmesh.fusion import Attitude, Choice, Direction, Frames, Point, Transaction
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh.simulation.known_trials import TRIALS
 from tmesh.simulation.network import Mesh
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
@@ -26,7 +26,6 @@ from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
-    from tmesh_robots.simulation.logbook import Logbook
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,6 +60,16 @@ class Scene:
         return stated.probabilities[:, 0]
 
 
+class TickRecord(Protocol):
+    """Keeps what a kind wants to know of the ticks of a simulated stream."""
+
+    def add(self, verdict: Value, time: float) -> None:
+        """Note the value of a certified tick, whose evidence is from the simulated `time`."""
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the record as JSON values."""
+
+
 class Trial(abc.ABC):
     """The true answer and all agents' evidence for one question of a simulated run.
 
@@ -71,12 +80,28 @@ class Trial(abc.ABC):
 
     #: The unit of an error.
     unit = "degrees"
+    #: The names of the lies that colluders can tell together. Scenarios name such liars by them.
+    lies: ClassVar[Collection[str]] = ()
 
     def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
         self.question, self._scene, self._rng = question, scene, rng
         self.truth: Any = None
         self.table = self._read_table(question.file) if question.file else self._generate_table()
         self.measured: list[Any] = list(self.table.evidence)
+
+    @classmethod
+    def check_question(cls, question: Question) -> None:
+        """Raise `InvalidInput` for a setting that this kind does not have."""
+        return None
+
+    @classmethod
+    def fit_baseline(cls, truth: Any, evidence: Mapping[int, Any]) -> dict[int | str, FloatArray]:
+        """Return the positions that plain least squares finds, if this kind has such a baseline."""
+        return {}
+
+    def score_value(self, value: Value) -> dict[str, Any]:
+        """Return the fields of `Answer` that only some kinds have, for a certified `value`."""
+        return {}
 
     def state_evidence(self, agent: int, frames: Value | None, *, false: bool) -> Evidence | None:
         """Return the evidence that an agent states: its measurement, or a lie if `false` is set.
@@ -90,8 +115,8 @@ class Trial(abc.ABC):
     def measure_again(self, now: float) -> None:  # noqa: B027
         """Renew the truth and the evidence for the simulated time `now`, if the agents move."""
 
-    def open_logbook(self) -> "Logbook | None":
-        """Return a record for the ticks of a stream, if the agents follow a simulated flight."""
+    def open_logbook(self) -> TickRecord | None:
+        """Return a record for the ticks of a stream, if this kind keeps one."""
         return None
 
     @abc.abstractmethod
@@ -320,6 +345,8 @@ class FramesTrial(Trial):
     The ground truth is the orientation of each robot's body.
     """
 
+    lies = LINK_LIES
+
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         return frame_errors(value.result, self.truth, self._scene.honest)
 
@@ -328,30 +355,19 @@ class FramesTrial(Trial):
         self.truth = scene.bodies
         links = measure_links(self.truth, scene.mesh.neighbours, question.noise, self._rng)
         for name, tell_lie in LINK_LIES.items():
-            if liars := [agent for agent, kind in scene.colluders.items() if kind.link_lie == name]:
+            if liars := [
+                agent for agent, kind in scene.colluders.items() if kind.joint_lie == name
+            ]:
                 tell_lie(links, self.truth, scene.positions, liars, self._rng)
         options = question.tolerance_degrees, question.one_sided
         return [Frames(stated, *options) if stated else None for stated in links]
 
     def _falsify(self, evidence: Frames, agent: int) -> Evidence:
-        if self.truth is not None and self._scene.colluders[agent].link_lie:
+        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         turn = _turn_about_z(self.question.lie)
         links = {neighbour: turn * link for neighbour, link in evidence.links.items()}
         return Frames(links, evidence.tolerance_degrees, evidence.one_sided)
-
-
-#: The trial of each kind, by its module and class. A run loads only those that it needs.
-_TRIALS = {
-    "choice": "tmesh.simulation.swarm.trials:ChoiceTrial",
-    "point": "tmesh.simulation.swarm.trials:PointTrial",
-    "direction": "tmesh.simulation.swarm.trials:DirectionTrial",
-    "attitude": "tmesh.simulation.swarm.trials:AttitudeTrial",
-    "frames": "tmesh.simulation.swarm.trials:FramesTrial",
-    "transaction": "tmesh.simulation.swarm.trials:TransactionTrial",
-    "map": "tmesh_robots.simulation.pose_trials:MapTrial",
-    "trail": "tmesh_robots.simulation.pose_trials:TrailTrial",
-}
 
 
 def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Trial:
@@ -360,10 +376,9 @@ def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Tr
     Raises `InvalidInput` if the simulator does not support the question's kind, or if the file does
     not fit the scenario.
     """
-    if question.kind not in _TRIALS:
+    if question.kind not in TRIALS:
         raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
-    trial_type = pkgutil.resolve_name(_TRIALS[question.kind])
-    return trial_type(question, scene, rng)
+    return TRIALS[question.kind](question, scene, rng)
 
 
 def get_weights(choice: Any) -> Mapping[str, float]:

@@ -74,11 +74,7 @@ class SumForger(Colluder):
 LIARS = {**COLLUDERS, "usurper": Usurper, "sum-forger": SumForger}
 
 #: Without frames, a liar about links is the kind `evidence`.
-KINDS = [
-    name
-    for name, kind in COLLUDERS.items()
-    if not (kind.link_lie or kind.map_lie or kind.trail_lie)
-]
+KINDS = [name for name, kind in COLLUDERS.items() if not kind.joint_lie]
 KINDS += 3 * ["twins", "usurper"]
 
 #: Simulated seconds after the storm in which a run must end.

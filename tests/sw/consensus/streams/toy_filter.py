@@ -12,9 +12,8 @@ from unittest import mock
 
 import cbor2
 
-from tmesh.consensus.streams import certificate, pool
+from tmesh.consensus.streams import certificate, pool, tracker
 from tmesh.fusion import Value
-from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 from .harness import Swarm
@@ -58,13 +57,18 @@ class ToyValue(Value):
         return cls(encoded, "toy", point.backed, False, state, start, checkpoint, point.result)
 
 
+class ToyKind:
+    """Its private checkpoints are like any other."""
+
+    mark_private = fork_track = staticmethod(lambda checkpoint, *_: checkpoint)
+
+
 @contextlib.contextmanager
 def treat_points_as_trails():
     with (
         mock.patch.object(certificate, "Value", ToyValue),
-        mock.patch.object(pool, "is_trail", bool),
-        mock.patch.object(plugs, "mark_private", lambda checkpoint: checkpoint),
-        mock.patch.object(plugs, "fork_track", lambda checkpoint, _: checkpoint),
+        mock.patch.object(pool, "is_tracked", bool),
+        mock.patch.object(tracker, "get_tracking", return_value=ToyKind),
     ):
         yield
 

@@ -15,7 +15,6 @@ from tmesh.core.isa.packets import MAX_PAIRS
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh_robots.units import find_units, open_golden_poses
 
 FORMATS = range(8, 17)
 
@@ -36,7 +35,10 @@ def compare(config, call, open_plain=open_golden):
 
 def compare_poses(f, call):
     """Do the work of `compare` for a `call` on the units for poses."""
-    return compare(CoreConfig(f=f), lambda core: call(find_units(core)), open_golden_poses)
+    units = pytest.importorskip("tmesh_robots.units")
+    return compare(
+        CoreConfig(f=f), lambda core: call(units.find_units(core)), units.open_golden_poses
+    )
 
 
 def unpack_qubits(vectors, f):

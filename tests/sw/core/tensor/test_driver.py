@@ -25,8 +25,6 @@ from tmesh.core.tensor.tuned import quads as tuned_quads
 from tmesh.core.tensor.tuned import triangles
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.graphs.graph import Graph
-from tmesh_lab.experiments import meshes
-from tmesh_robots.geometry.golden.compose import compose
 from tmesh_sim import operands
 from tmesh_sim.board import SimulatedBoard
 
@@ -254,6 +252,7 @@ def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on
     a[:4] = b[2:6] = ONE * np.eye(4)
     core = FusionCore(engine)
     core.expect_mesh(agents)
+    compose = pytest.importorskip("tmesh_robots.geometry.golden.compose").compose
     np.testing.assert_equal(core.run_compose(a, b), compose(a, b, 16)[0])
     assert (core.operations["mac"], core.host_operations["mac"]) == (300, on_host)
     assert not engine.saturations
@@ -264,6 +263,7 @@ def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on
 @pytest.mark.parametrize("config", [SMALL, LARGE])
 @pytest.mark.parametrize("agents", [7, 64])
 def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
+    meshes = pytest.importorskip("tmesh_lab.experiments.meshes")
     evidence = meshes.draw_mesh(agents, 0, 1, "deceive-one").to_evidence()
     with tmesh.open_core("verilator", config) as device:
         fused = tmesh.fuse(evidence, device=device)

@@ -6,16 +6,8 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tests.sw.fusion.builders import (
-    ROUND,
-    make_layout,
-    open_core,
-    scatter,
-    shift,
-    stand_at,
-    to_transforms,
-    turn,
-)
+from extras.robots.tests.poses.maps.builders import ROUND, make_layout, open_core
+from tests.sw.fusion.builders import scatter, shift, stand_at, to_transforms, turn
 from tmesh import Sightings
 from tmesh_robots.poses.maps.anchoring import fit_positions, level_frame
 

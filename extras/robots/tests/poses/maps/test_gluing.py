@@ -3,12 +3,10 @@
 import numpy as np
 import pytest
 
+from extras.robots.tests.poses.maps.builders import ROUND, list_sightings, make_layout
 from tests.sw.fusion.builders import (
-    ROUND,
     list_marked,
-    list_sightings,
     look,
-    make_layout,
     make_links,
     move,
     scatter,

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 from scipy.stats import entropy
 
-from tests.sw.fusion.builders import ROUND, look, scatter, shift, stand_at, turn
+from extras.robots.tests.poses.maps.builders import ROUND
+from tests.sw.fusion.builders import look, scatter, shift, stand_at, turn
 from tmesh import Sensor, Sightings, fuse
 from tmesh_robots.poses.maps import mapping
 from tmesh_robots.poses.maps.gluing import Layout

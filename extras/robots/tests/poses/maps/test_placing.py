@@ -5,15 +5,12 @@ import dataclasses
 import numpy as np
 import pytest
 
+from extras.robots.tests.poses.maps.builders import ROUND, list_sightings, make_layout, open_core
 from tests.sw.fusion.builders import (
-    ROUND,
     list_marked,
-    list_sightings,
     look,
-    make_layout,
     make_links,
     move,
-    open_core,
     scatter,
     shift,
     to_transforms,

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from tests.sw.fusion.builders import ROUND, make_survey
+from extras.robots.tests.poses.maps.builders import ROUND, make_survey
 from tmesh import Sightings
 from tmesh_robots.poses.maps.poll import Poll
 

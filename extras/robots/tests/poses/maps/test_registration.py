@@ -4,7 +4,8 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tests.sw.fusion.builders import list_marked, open_core, scatter, to_scipy, to_transforms, turn
+from extras.robots.tests.poses.maps.builders import open_core
+from tests.sw.fusion.builders import list_marked, scatter, to_scipy, to_transforms, turn
 from tmesh_robots.poses.maps.registration import Matches, mark_rigid, register_sets, to_poses
 
 MOTION = scatter(2)[0]

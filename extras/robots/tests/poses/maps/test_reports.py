@@ -10,7 +10,7 @@ from tests.sw.fusion.vectors import EVIDENCE
 from tmesh import InvalidInput, Sensor, Sightings, fuse, open_core
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.encoding import Reader
-from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence, to_plain
+from tmesh.fusion.plain import describe_evidence, describe_result, describe_value, parse_evidence
 from tmesh_robots.poses.maps.view import encode_view, read_view
 
 POINT, POSE = (1, 2, 3), RigidTransform.identity()
@@ -81,7 +81,7 @@ def test_sightings_survive_json_and_keep_an_agent_apart_from_its_namesake():
 @pytest.mark.parametrize("name", ["map", "anchored map"])
 def test_a_value_s_json_has_the_poses_that_scipy_gives(name):
     fused = fuse([*EVIDENCE[name][:-1], None])  # the last agent is only seen
-    plain, wanted = describe_value(fused.verdict)["value"], to_plain(fused.value)
+    plain, wanted = describe_value(fused.verdict)["value"], describe_result(fused.verdict)
     assert {len(place) for place in wanted["agents"].values()} == {3, 7}
     wanted["agents"] = {a: pytest.approx(at, abs=1e-12) for a, at in wanted["agents"].items()}
     assert plain == wanted

@@ -6,16 +6,8 @@ import networkx as nx
 import numpy as np
 import pytest
 
-from tests.sw.fusion.builders import (
-    ROUND,
-    look,
-    make_survey,
-    open_core,
-    scatter,
-    shift,
-    stand_at,
-    to_transforms,
-)
+from extras.robots.tests.poses.maps.builders import ROUND, make_survey, open_core
+from tests.sw.fusion.builders import look, scatter, shift, stand_at, to_transforms
 from tmesh import Sensor, Sightings
 from tmesh_robots.poses.maps.registration import to_poses
 from tmesh_robots.poses.maps.restriction import find_links, select_shares

@@ -3,7 +3,8 @@
 import numpy as np
 import pytest
 
-from tests.sw.fusion.builders import ROUND, list_marked, list_sightings, make_survey, shift, turn
+from extras.robots.tests.poses.maps.builders import ROUND, list_sightings, make_survey
+from tests.sw.fusion.builders import list_marked, shift, turn
 from tmesh import Sensor, Sightings
 from tmesh_robots.poses.maps.survey import MapSurvey
 from tmesh_robots.poses.maps.view import round_sightings

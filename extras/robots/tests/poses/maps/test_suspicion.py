@@ -5,16 +5,8 @@ import dataclasses
 import numpy as np
 import pytest
 
-from tests.sw.fusion.builders import (
-    ROUND,
-    list_marked,
-    list_sightings,
-    make_layout,
-    shift,
-    stand_at,
-    to_poses,
-    turn,
-)
+from extras.robots.tests.poses.maps.builders import ROUND, list_sightings, make_layout
+from tests.sw.fusion.builders import list_marked, shift, stand_at, to_poses, turn
 from tmesh import Sightings
 from tmesh_robots.poses.maps.suspicion import Judge, mark_disputed, mark_suspects
 

@@ -11,14 +11,13 @@ import dataclasses, gc, tmesh
 from numba.core.dispatcher import Dispatcher
 from extras.robots.tests.poses.trails.random_missions import track_mission
 from extras.robots.tests.poses.trails.worlds import World
-from tmesh.fusion.samples import SAMPLES
 from tmesh_robots.simulation.flights import draw_flight
 
 def list_signatures():
     kernels = [own for own in gc.get_objects() if issubclass(type(own), Dispatcher)]
     return {(own.py_func, types) for own in kernels for types in own.overloads}
 
-SAMPLES["trail"].compute_digest(tmesh.open_core("model"))
+tmesh.fusion.KINDS["trail"].list_samples()["trail"].compute_digest(tmesh.open_core("model"))
 warm = list_signatures()
 for seed in range(100, 112):
     track_mission(seed, "hostile" if seed % 3 == 0 else "")

@@ -3,17 +3,17 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Poses
 from tmesh.fusion.sheaf.motions import dot, sum_all
 from tmesh.fusion.sheaf.recipe import RECIPE
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.maps.gluing import Layout
 from tmesh_robots.poses.maps.registration import Matches, mark_rigid, register_sets, to_poses
 
 
 def fit_positions(
-    layout: Layout, located: BoolArray, faults: int, core: FusionCore
+    layout: Layout, located: BoolArray, faults: int, core: PoseCore
 ) -> tuple[Poses, IntArray] | None:
     """Return the motion into the frame of the stated positions, and the authors it contradicts.
 
@@ -62,7 +62,7 @@ def _find_tilt(vertical: FloatArray) -> motions.Parts:
     return motions.normalise((1 + z, y, -x, 0.0) if z > -1 + 1e-9 else (0.0, 1.0, 0.0, 0.0))
 
 
-def _fit_freely(points: Matches, core: FusionCore) -> Poses:
+def _fit_freely(points: Matches, core: PoseCore) -> Poses:
     no_directions = points.select(points.sets[:0])
     return to_poses(register_sets(1, np.zeros((2, 1), np.int64), points, no_directions, core)[0])
 

@@ -1,13 +1,18 @@
 """Plugs maps into the interface of all kinds."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.fusion.samples import SampleSwarm
+from tmesh.fusion.value import Value
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.core import PoseCore
+from tmesh_robots.poses.maps import plain
 from tmesh_robots.poses.maps.atlas import Atlas, Map, encode_atlas, read_atlas
 from tmesh_robots.poses.maps.mapping import build_map
 from tmesh_robots.poses.maps.sightings import Sightings
@@ -22,6 +27,7 @@ class MapKind(Kind[Sightings, View, Atlas]):
     evidence_type = Sightings
     opcodes = (Opcode.EIGENVALUES_4,)
     config = "ecpix5-map"
+    core_type = PoseCore
 
     def encode_report(self, evidence: Sightings, author: int) -> bytes:
         return encode_view(round_sightings(evidence))
@@ -38,6 +44,7 @@ class MapKind(Kind[Sightings, View, Atlas]):
         checks.integer("a seen agent", max(reading.agents, default=0), 0, agents - 1)
 
     def collapse(self, testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diagnostics]:
+        assert isinstance(core, PoseCore)
         return build_map(testimony, core)
 
     def is_backed(self, answer: Atlas, testimony: Testimony[View]) -> bool:
@@ -57,3 +64,30 @@ class MapKind(Kind[Sightings, View, Atlas]):
 
     def to_result(self, answer: Atlas) -> Map | None:
         return answer.to_map()
+
+    def describe_evidence(self, evidence: Sightings) -> dict[str, Any]:
+        return {"evidence": plain.describe_sightings(evidence)}
+
+    def parse_evidence(self, fields: Mapping[str, Any]) -> Sightings:
+        return plain.parse_sightings(fields["evidence"])
+
+    def describe_result(self, result: Map) -> dict[str, Any]:
+        return plain.describe_map(result)
+
+    def describe_value(self, value: Value) -> dict[str, Any]:
+        return {"value": plain.describe_atlas(value.answer)}
+
+    def list_samples(self) -> dict[str, SampleSwarm]:
+        from tmesh_robots.poses.maps.sample import SAMPLES
+
+        return SAMPLES
+
+    def find_wrong_kernel(self) -> str | None:
+        from tmesh_robots.poses.maps.sample import compile_bridge_check
+        from tmesh_robots.self_test import find_wrong_command
+
+        compile_bridge_check()
+        return find_wrong_command(self.config)
+
+
+MAP = MapKind()

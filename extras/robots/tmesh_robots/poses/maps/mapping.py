@@ -18,17 +18,18 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays, states
-from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh.fusion.opinions import measure_entropies
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import weigh_doubt
 from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.fusion.sheaf.search import Finding, search_poses, share_trust
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.maps.anchoring import fit_positions, level_frame
 from tmesh_robots.poses.maps.atlas import MAX_LANDMARKS, Atlas
+from tmesh_robots.poses.maps.averaging import Trace, average_rotations
 from tmesh_robots.poses.maps.backing import confirm_poses, mark_firm
 from tmesh_robots.poses.maps.gluing import Layout
 from tmesh_robots.poses.maps.placing import revise_placing
@@ -40,7 +41,7 @@ from tmesh_robots.poses.maps.tags import add_axes
 from tmesh_robots.poses.maps.view import UNITS_PER_METRE, View
 
 
-def build_map(testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diagnostics]:
+def build_map(testimony: Testimony[View], core: PoseCore) -> tuple[Atlas, Diagnostics]:
     """Fuse the witnesses' sightings into one map."""
     faults, trace = testimony.faults, Trace()
     survey = add_axes(MapSurvey.from_views(testimony.readings, faults))
@@ -105,9 +106,7 @@ def build_map(testimony: Testimony[View], core: FusionCore) -> tuple[Atlas, Diag
     )
 
 
-def search_layout(
-    survey: MapSurvey, faults: int, core: FusionCore
-) -> tuple[Layout, Links, Finding]:
+def search_layout(survey: MapSurvey, faults: int, core: PoseCore) -> tuple[Layout, Links, Finding]:
     """Link the authors, and search for rough poses in the largest part that the links connect."""
     shares = select_shares(survey, faults)
     links, priors = find_links(shares, core)
@@ -125,7 +124,7 @@ def search_layout(
 
 
 def _finish_layout(
-    layout: Layout, links: Links, doubtful: BoolArray, faults: int, core: FusionCore
+    layout: Layout, links: Links, doubtful: BoolArray, faults: int, core: PoseCore
 ) -> tuple[BoolArray, BoolArray, BoolArray]:
     """Revise who is placed, and take the last steps of the fit.
 

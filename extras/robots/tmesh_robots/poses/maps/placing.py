@@ -3,9 +3,9 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.maps.gluing import Layout
 from tmesh_robots.poses.maps.registration import Matches, register_in_tiers, to_poses
 
@@ -16,7 +16,7 @@ def revise_placing(
     barred: BoolArray,
     unreliable: BoolArray,
     faults: int,
-    core: FusionCore,
+    core: PoseCore,
 ) -> tuple[BoolArray, BoolArray]:
     """Take out the `barred` authors, and try against the map those that `links` do not hold.
 

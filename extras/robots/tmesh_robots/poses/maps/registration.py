@@ -6,12 +6,12 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import dot, get_vector, subtract
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled
+from tmesh_robots.poses.core import PoseCore
 
 #: The core's rounding, as a variance for a set of radius 1.
 _CORE_VARIANCE = 2.0**-30
@@ -32,7 +32,7 @@ class Matches:
 
 
 def register_sets(
-    agents: int, ends: IntArray, points: Matches, directions: Matches, core: FusionCore
+    agents: int, ends: IntArray, points: Matches, directions: Matches, core: PoseCore
 ) -> tuple[Links, BoolArray, BoolArray]:
     """Make a link between the `ends` (2, m) of each set, from the matches that one motion explains.
 
@@ -68,7 +68,7 @@ def register_in_tiers(
     points: Matches,
     directions: Matches,
     tiers: IntArray,
-    core: FusionCore,
+    core: PoseCore,
 ) -> tuple[Links, BoolArray, BoolArray]:
     """Do the work of `register_sets`, with the points of a higher tier only where the lower fail.
 
@@ -103,7 +103,7 @@ def to_poses(links: Links) -> Poses:
     return Poses(links.rotations, origins)
 
 
-def _fit_motions(points: Matches, directions: Matches, core: FusionCore) -> tuple[FloatArray, ...]:
+def _fit_motions(points: Matches, directions: Matches, core: PoseCore) -> tuple[FloatArray, ...]:
     """Register each set on the core. Return its rotation, anchors, and both variances."""
     count = int(points.sets[-1]) + 1
     starts = np.searchsorted(points.sets, np.arange(count))

@@ -3,11 +3,11 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.maps.registration import Matches, register_in_tiers
 from tmesh_robots.poses.maps.sightings import MAX_SIGHTINGS
 from tmesh_robots.poses.maps.survey import MapSurvey
@@ -30,7 +30,7 @@ def select_shares(survey: MapSurvey, faults: int) -> MapSurvey:
     return survey.select(np.sort(rows))
 
 
-def find_links(survey: MapSurvey, core: FusionCore) -> tuple[Links, FloatArray]:
+def find_links(survey: MapSurvey, core: PoseCore) -> tuple[Links, FloatArray]:
     """Register the views of pairs of authors. Return the links, and two priors (2, m) of trust."""
     count, sightings = survey.authors, survey.ends.shape[1]
     # Each author also has its own origin, without noise. These rows follow those of the sightings.

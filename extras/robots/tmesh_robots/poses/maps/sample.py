@@ -5,6 +5,8 @@ from typing import Any
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
+from tmesh.fusion.graphs.walks import Adjacency
+from tmesh.fusion.samples import SampleSwarm
 from tmesh_robots.poses.maps.sightings import Sightings
 
 
@@ -30,3 +32,15 @@ def sight_sample(*, anchored: bool) -> list[Sightings]:
             Sightings(seen, None, up, position, {"pad": 0.1}) if anchored else Sightings(seen)
         )
     return views
+
+
+def compile_bridge_check() -> None:
+    """Compile the kernel that only a mesh with a bridge needs."""
+    link = Adjacency.from_ends(2, np.array([[0], [1]]))
+    link.span_forest(np.ones(1, np.bool_)).sum_subtrees(np.ones(2, np.int64))
+
+
+SAMPLES = {
+    "map": SampleSwarm(lambda: sight_sample(anchored=False), "d00b03aa41873e59"),
+    "anchored map": SampleSwarm(lambda: sight_sample(anchored=True), "4eed4bf42c98a495"),
+}

@@ -10,6 +10,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion.encoding import MAX_AGENTS, normalise_label
+from tmesh.fusion.kind import CustomEvidence
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -115,7 +116,7 @@ def allow_offset(sensor: Sensor) -> Sensor:
 
 
 @dataclasses.dataclass(frozen=True, init=False, eq=False)
-class Sightings:
+class Sightings(CustomEvidence):
     """One robot's evidence for a map: what it sees at one instant, in its own frame and in metres.
 
     Parameters

@@ -5,7 +5,7 @@ import functools
 import math
 import numbers
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -139,17 +139,6 @@ def match_template(template: str, name: str) -> tuple[str, ...] | None:
     pattern = "([^/]+)".join(map(re.escape, template.removeprefix("/").split("{}")))
     match = re.fullmatch(pattern, name.removeprefix("/"))
     return match.groups() if match else None
-
-
-def parse_pairs(option: str, words: Iterable[str] | None) -> dict[str, str]:
-    """Parse the values of an option such as ``--radios 7=0,2=1``. Raises `InvalidInput`."""
-    pairs: dict[str, str] = {}
-    for pair in (pair for word in words or () for pair in word.split(",")):
-        key, _, value = map(str.strip, pair.partition("="))
-        if not key or not value or key in pairs:
-            raise InvalidInput(f"{option} takes NAME=VALUE once for each name, not {pair!r}")
-        pairs[key] = value
-    return pairs
 
 
 def _flatten(value: Any, path: str, index: tuple[int, ...], leaves: _Leaves) -> None:

@@ -10,8 +10,8 @@ order, so every machine gets the same bits.
 import dataclasses
 import itertools
 
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.level import is_level
 from tmesh_robots.poses.trails.graph.window import drop_ended
 from tmesh_robots.poses.trails.integrity.estimate import SwarmEstimate
@@ -40,7 +40,7 @@ MAX_REPORTS = 2048
 
 
 def locate_trails(
-    testimony: Testimony[TrailReport], core: FusionCore, recipe: TrailRecipe = RECIPE
+    testimony: Testimony[TrailReport], core: PoseCore, recipe: TrailRecipe = RECIPE
 ) -> tuple[Chart, Diagnostics]:
     """Fuse the robots' trails into an encoded map, from the checkpoint if there is one."""
     readings = dict(itertools.islice(testimony.readings.items(), MAX_REPORTS))
@@ -59,7 +59,7 @@ def locate_trails(
     return chart, list_diagnostics(estimate, advanced)
 
 
-def _locate_with_rovers(task: FusionTask, core: FusionCore) -> Outcome:
+def _locate_with_rovers(task: FusionTask, core: PoseCore) -> Outcome:
     """Locate the robots, and presume those flat that stay level and get no pose in space."""
     readings, recipe, held = task.readings, task.recipe, task.start.presumed if task.start else ()
     presumed = frozenset(i for i in held if i in readings and is_level(readings[i], recipe))

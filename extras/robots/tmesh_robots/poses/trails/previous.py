@@ -10,7 +10,23 @@ from tmesh_robots.poses.trails.messages.checkpoint import decode_checkpoint, mar
 from tmesh_robots.poses.trails.messages.report import MILLI
 
 
-def track_privately(
+def resume_track(
+    previous: Fused,
+    reports: Decoded,
+    agents: int,
+    faults: int,
+    collapse: Callable[[bytes | None], Fused],
+) -> Fused:
+    """Implement `TrackingKind.resume`."""
+    if not previous.checkpoint:
+        return collapse(None)
+    _check_times(previous.checkpoint, reports, agents)
+    if len(reports) <= faults:
+        return _track_privately(collapse, frozenset(reports), previous)
+    return collapse(previous.checkpoint)
+
+
+def _track_privately(
     collapse: Callable[[bytes], Fused], group: frozenset[int], previous: Fused
 ) -> Fused:
     """Let a `group` of at most f robots follow a checkpoint of its own, as in a stream.
@@ -24,18 +40,10 @@ def track_privately(
     return dataclasses.replace(fused, checkpoint=previous.checkpoint, _private=private)
 
 
-def check_previous(previous: object, reports: Decoded, agents: int) -> bytes | None:
-    """Return the checkpoint of `previous`, if it has one. Refuse one that cannot fit `reports`."""
-    if not isinstance(previous, Fused):
-        raise InvalidInput(f"previous must be a result of fuse, not a {type(previous).__name__}")
+def _check_times(checkpoint: bytes, reports: Decoded, agents: int) -> None:
+    """Refuse a checkpoint that cannot precede `reports`."""
     trails = {i: report.reading for i, (kind, report) in reports.items() if kind.name == "trail"}
-    if reports and not trails:
-        raise InvalidInput("previous: only trails can be tracked, and the evidence has none")
-    if not previous.checkpoint:
-        if previous.kind not in ("", "trail"):
-            raise InvalidInput(f"previous must be a result of trails, not of a {previous.kind}")
-        return None
-    times = decode_checkpoint(previous.checkpoint).times
+    times = decode_checkpoint(checkpoint).times
     if max(times) >= agents:
         raise InvalidInput(
             f"previous has agent {max(times)}, but the evidence has {agents} entries; "
@@ -44,4 +52,3 @@ def check_previous(previous: object, reports: Decoded, agents: int) -> bytes | N
     leads = (times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times)
     if (first := next(leads, 0)) > 0 and (lead := min([first, *leads])) > 0:
         raise InvalidInput(f"previous is {lead / MILLI:g} s newer than the trails")
-    return previous.checkpoint

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.kind import Testimony
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.stages import acquire_swarm
 from tmesh_robots.poses.trails.graph.ranks import find_supported
 from tmesh_robots.poses.trails.graph.window import Readings, Window
@@ -39,7 +39,7 @@ class FusionTask(NamedTuple):
     start: Checkpoint | None
     recipe: TrailRecipe
 
-    def locate(self, presumed: frozenset[int], core: FusionCore) -> Outcome:
+    def locate(self, presumed: frozenset[int], core: PoseCore) -> Outcome:
         """Track or acquire the robots, with the `presumed` ones on the ground."""
         start, recipe, faults = self.start, self.recipe, self.testimony.faults
         if not start:
@@ -63,7 +63,7 @@ class FusionTask(NamedTuple):
             if i in self.running or (i in posed and own.times.item(-1) > first)
         }
 
-    def _acquire(self, presumed: frozenset[int], core: FusionCore) -> Outcome:
+    def _acquire(self, presumed: frozenset[int], core: PoseCore) -> Outcome:
         """Acquire the running robots. The ended ones count if they fit, and cost these no pose.
 
         They could otherwise form the largest group, or hold a track that nobody can join.

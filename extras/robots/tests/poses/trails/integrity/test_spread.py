@@ -6,7 +6,7 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from extras.robots.tests.poses.trails.oracles import STEPS, draw_poses, to_complex
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.integrity.alignment import align_states, remove_gauge
 from tmesh_robots.poses.trails.integrity.spread import (
     estimate_covariances,
@@ -69,7 +69,7 @@ def test_a_node_is_sharp_if_its_entropy_is_below_that_of_a_spread_by_the_limit()
     rotations = to_complex(poses)[2]
     lengths = abs((rotations[:, 1:] / rotations[:, :1]).mean(axis=1))
 
-    core = FusionCore(tmesh.open_core("model", "ecpix5-trail"))
+    core = PoseCore(tmesh.open_core("model", "ecpix5-trail"))
     positions, headings, mean = judge_spread(poses, np.ones(9, bool), (0.5, 0.2), core)
     assert positions.tolist() == [entropy < limit for entropy in entropies]
     assert headings.tolist() == (lengths > np.cos(0.2)).tolist()

@@ -13,11 +13,16 @@ from extras.robots.tests.poses.trails.frontend.test_trail import UNIX, list_call
 from tmesh import Drift, InvalidInput, Sensor, Sightings, Trail
 from tmesh.consensus.streams.items import REPORT_BYTES
 from tmesh.fusion import KINDS, Reason, Value, encode_evidence
-from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence, to_plain
+from tmesh.fusion.plain import (
+    describe_evidence,
+    describe_result,
+    describe_value,
+    open_parser,
+    parse_evidence,
+)
 from tmesh.fusion.reports import decode_report
 from tmesh_robots.poses.trails.messages.checkpoint import FLOOR, FRAME, decode_checkpoint
 from tmesh_robots.poses.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
-from tmesh_robots.poses.trails.plain import TrailLines
 from tmesh_robots.poses.trails.sample import record_sample
 from tmesh_robots.simulation.flights import draw_flight
 
@@ -269,7 +274,7 @@ def test_a_bad_chart_is_refused(changes, message):
 @pytest.mark.parametrize("fixes", [CHART.fixes, {}])
 def test_a_chart_and_its_map_have_the_same_json(fixes):
     value = to_value(dataclasses.replace(CHART, fixes=fixes, tracked=bool(fixes)))
-    fields, slow = json.loads(json.dumps(describe_value(value))), to_plain(value.result)
+    fields, slow = json.loads(json.dumps(describe_value(value))), describe_result(value)
     assert fields["reasons"] == {"1": "no link", "300": "too little motion"}
     assert fields["value"].keys() == slow.keys()
     assert fields["value"]["tracked"] is slow["tracked"] is bool(fixes)
@@ -331,7 +336,7 @@ def test_a_value_with_levels_follows_the_documented_layout(g, checkpoint):
 def test_a_value_with_a_track_follows_the_documented_layout(first, parent):
     value = Value.decode(encoded := write_value(first, names=TRACK + (parent or "")))
     assert (value.encoded, value.result.track, value.result.parent) == (encoded, TRACK, parent)
-    for fields in describe_value(value)["value"], to_plain(value.result):
+    for fields in describe_value(value)["value"], describe_result(value):
         assert (fields["track"], fields["parent"]) == (TRACK, parent)
 
 
@@ -417,8 +422,8 @@ ROWS = {
 }
 
 
-def parse(data, lines=None):
-    return parse_evidence({"kind": "trail", "evidence": data}, lines)
+def parse(data, lines=parse_evidence):
+    return lines({"kind": "trail", "evidence": data})
 
 
 def test_raw_rows_in_json_give_a_trail_and_its_snapshot_gives_the_same_bytes():
@@ -435,7 +440,7 @@ def test_raw_rows_in_json_give_a_trail_and_its_snapshot_gives_the_same_bytes():
 
 
 def test_lines_of_a_stream_append_to_a_trail_and_abstain_without_odometry():
-    lines = TrailLines()
+    lines = open_parser()
     with pytest.raises(InvalidInput, match="no earlier line"):
         parse({"append": True}, lines)
     assert parse({"step": 0.5}, lines) is None

@@ -19,7 +19,7 @@ def test_no_step_changes_its_arguments(sensors, monkeypatch):
 
     def watch(step):
         def run(*arguments):
-            data = [each for each in arguments if not isinstance(each, tick.FusionCore)]
+            data = [each for each in arguments if not isinstance(each, tick.PoseCore)]
             before, result = pickle.dumps(data), step(*arguments)
             assert pickle.dumps(data) == before, step.__name__
             called.add(step.__name__)

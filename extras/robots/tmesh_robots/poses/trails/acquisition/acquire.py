@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.parameters import AcquisitionParams
 from tmesh_robots.poses.trails.acquisition.search import refine_hypotheses, search_hypotheses
 from tmesh_robots.poses.trails.acquisition.snapshots import trace_rival, trace_search
@@ -34,7 +34,7 @@ from tmesh_robots.relax.commands import HYPOTHESES
 
 
 def acquire_poses(
-    graph: FactorGraph, core: FusionCore, params: AcquisitionParams, *, traced: bool = False
+    graph: FactorGraph, core: PoseCore, params: AcquisitionParams, *, traced: bool = False
 ) -> SwarmEstimate:
     """Search from random starts for the nodes of `graph` that are not known."""
     if not len(graph.ends):

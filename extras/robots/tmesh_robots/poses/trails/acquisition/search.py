@@ -8,8 +8,8 @@ moved by over 2σ, the phase repeats with twice the sweeps, at most twice.
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.parameters import AcquisitionParams
 from tmesh_robots.poses.trails.acquisition.starts import scatter_nodes
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
@@ -21,7 +21,7 @@ from tmesh_robots.relax.commands import BIAS, HYPOTHESES
 
 
 def search_hypotheses(
-    graph: FactorGraph, rigid: Bodies, core: FusionCore, params: AcquisitionParams
+    graph: FactorGraph, rigid: Bodies, core: PoseCore, params: AcquisitionParams
 ) -> Candidates:
     """Descend from random starts, and again without the blamed robots while those change.
 
@@ -54,7 +54,7 @@ def refine_hypotheses(
     graph: FactorGraph,
     fit: GraphFit,
     candidates: Candidates,
-    core: FusionCore,
+    core: PoseCore,
     params: AcquisitionParams,
 ) -> Relaxed:
     """Minimise the kept edges' cost over pieces of trails, from the best and the close candidates.

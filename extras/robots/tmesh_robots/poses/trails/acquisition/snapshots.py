@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.maps.sightings import Key
 from tmesh_robots.poses.trails.acquisition.parameters import AcquisitionParams
 from tmesh_robots.poses.trails.acquisition.starts import scatter_nodes
@@ -29,7 +29,7 @@ def trace_search(
     estimate: SwarmEstimate,
     rigid: Bodies,
     candidates: Candidates,
-    core: FusionCore,
+    core: PoseCore,
     params: AcquisitionParams,
 ) -> SwarmEstimate:
     """Replay the first descent on the model, and return the `estimate` with its stages."""

@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.acquire import acquire_poses
 from tmesh_robots.poses.trails.acquisition.parameters import AcquisitionParams
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
@@ -19,7 +19,7 @@ from tmesh_robots.poses.trails.integrity.outliers import judge_edges
 
 
 def acquire_swarm(
-    window: Window, core: FusionCore, params: AcquisitionParams, *, traced: bool = False
+    window: Window, core: PoseCore, params: AcquisitionParams, *, traced: bool = False
 ) -> SwarmEstimate:
     """Acquire the robots, and then the landmarks that only one of them measures.
 
@@ -60,7 +60,7 @@ def build_team_graph(window: Window, known: Known, params: AcquisitionParams) ->
 
 
 def _add_landmarks(
-    team: SwarmEstimate, private: BoolArray, core: FusionCore, params: AcquisitionParams
+    team: SwarmEstimate, private: BoolArray, core: PoseCore, params: AcquisitionParams
 ) -> SwarmEstimate:
     """Search for the `private` landmarks against the frozen poses of the `team`."""
     first, window, has_pose = team.graph, team.graph.window, team.grants.has_pose

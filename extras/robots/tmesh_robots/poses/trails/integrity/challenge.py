@@ -9,8 +9,8 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
 from tmesh_robots.poses.trails.graph.groups import mark_largest_group
 from tmesh_robots.poses.trails.graph.poses import FULL_TURN, XYZ, square_distances
@@ -31,7 +31,7 @@ class Challenge:
         graph: FactorGraph,
         edges: BoolArray,
         silent: BoolArray,
-        core: FusionCore,
+        core: PoseCore,
         params: IntegrityParams,
     ) -> None:
         self._graph, self._edges, self._silent = graph, edges, silent

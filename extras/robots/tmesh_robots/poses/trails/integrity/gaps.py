@@ -6,9 +6,9 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.support.compiled import compiled
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.odometry_noise import estimate_stretches, sum_drift
 from tmesh_robots.poses.trails.graph.residuals import Residuals, evaluate_hypotheses, to_frames
@@ -41,9 +41,7 @@ def mark_slipped(
     return np.asarray(((high > np.maximum(low, window.faults)) & (total > full)).any(axis=1))
 
 
-def mark_unconfirmed(
-    acquired: SwarmEstimate, core: FusionCore, params: IntegrityParams
-) -> BoolArray:
+def mark_unconfirmed(acquired: SwarmEstimate, core: PoseCore, params: IntegrityParams) -> BoolArray:
     """Mark the robots whose residuals since a gap are large, or too close to show the heading."""
     graph, window = acquired.graph, acquired.graph.window
     later = graph.residuals.times >= np.maximum(*window.resumed[graph.residuals.ends])

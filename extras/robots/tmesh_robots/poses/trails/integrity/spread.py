@@ -5,8 +5,8 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.support.compiled import compiled, inlined
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.poses import round_angle, to_headings
 from tmesh_robots.poses.trails.graph.window import DEGREE
@@ -34,7 +34,7 @@ def get_limits(
 
 
 def judge_spread(
-    poses: FloatArray, chosen: BoolArray, limits: tuple[float, float], core: FusionCore
+    poses: FloatArray, chosen: BoolArray, limits: tuple[float, float], core: PoseCore
 ) -> Sharpness:
     """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
 

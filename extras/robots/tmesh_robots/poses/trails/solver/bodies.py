@@ -9,8 +9,8 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.odometry_noise import add_odometry_noise, get_scale_sigmas
 from tmesh_robots.poses.trails.graph.poses import XYZ, round_poses, subtract_states
@@ -84,7 +84,7 @@ class Bodies:
         self,
         poses: FloatArray,
         phases: Sequence[Phase],
-        core: FusionCore,
+        core: PoseCore,
         silenced: BoolArray | None = None,
         *,
         share: float = 1.0,
@@ -105,7 +105,7 @@ class Bodies:
         self,
         poses: FloatArray,
         phase: Phase,
-        core: FusionCore,
+        core: PoseCore,
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
@@ -139,7 +139,7 @@ class Bodies:
             coordinates = reply.coordinates
         return relaxed
 
-    def measure_losses(self, poses: FloatArray, phase: Phase, core: FusionCore) -> FloatArray:
+    def measure_losses(self, poses: FloatArray, phase: Phase, core: PoseCore) -> FloatArray:
         """Return each edge's mean loss (edges, h) in `poses`, with a phase's last width."""
         operands = self._rounded.framework, self._to_coordinates(poses), self._mark_bodies(None)
         reply = core.relax(*operands, plan_sweeps(phase, self._sweeps, False)[-1:])
@@ -153,7 +153,7 @@ class Bodies:
         mirrored[self._nodes, Z] = 2 * (plane - centres) - poses[self._nodes, Z]
         return np.where(known[:, None, None], poses, mirrored)
 
-    def add_offsets(self, poses: FloatArray, core: FusionCore) -> FloatArray:
+    def add_offsets(self, poses: FloatArray, core: PoseCore) -> FloatArray:
         """Add to each sample the error that its radios' biases would have left in the estimate.
 
         Poses can absorb most of a bias, and a descent undoes that only slowly. So each sample
@@ -174,7 +174,7 @@ class Bodies:
         framework: Framework,
         coordinates: IntArray,
         schedule: Table,
-        core: FusionCore,
+        core: PoseCore,
         silenced: BoolArray | None = None,
         *,
         offset: bool,

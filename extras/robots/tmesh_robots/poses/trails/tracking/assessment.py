@@ -8,7 +8,7 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.poses import subtract_states
 from tmesh_robots.poses.trails.integrity.alignment import keep_gauge
@@ -34,7 +34,7 @@ from tmesh_robots.relax.commands import X, Y
 
 
 def assess(
-    posterior: Ensemble, graph: FactorGraph, core: FusionCore
+    posterior: Ensemble, graph: FactorGraph, core: PoseCore
 ) -> tuple[Ensemble, SwarmEstimate]:
     """Return the aligned ensemble, and its estimate with covariances."""
     window, params, anchored = posterior.window, posterior.params, posterior.anchored

@@ -13,8 +13,8 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.sheaf.motions import sum_all
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.poses import round_poses, square_distances
 from tmesh_robots.poses.trails.graph.ranks import find_median
 from tmesh_robots.poses.trails.integrity.alignment import align_states
@@ -47,7 +47,7 @@ def needs_audit(ensemble: Ensemble, track: SwarmEstimate, advances: bool) -> boo
 
 
 def audit_track(
-    ensemble: Ensemble, track: SwarmEstimate, acquired: SwarmEstimate, core: FusionCore
+    ensemble: Ensemble, track: SwarmEstimate, acquired: SwarmEstimate, core: PoseCore
 ) -> tuple[SwarmEstimate, Ensemble] | None:
     """Return the estimate and the state that follow from the map `acquired`, if it is better.
 
@@ -120,7 +120,7 @@ def _measure_distances(
 
 
 def _has_rival(
-    ensemble: Ensemble, acquired: SwarmEstimate, members: BoolArray, core: FusionCore
+    ensemble: Ensemble, acquired: SwarmEstimate, members: BoolArray, core: PoseCore
 ) -> bool:
     """Tell whether a subfilter fits its active robots' window about as well as `acquired` does.
 

@@ -12,8 +12,8 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.support.compiled import compiled
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph
 from tmesh_robots.poses.trails.graph.poses import (
@@ -61,7 +61,7 @@ _MAX_SIGMAS = 4
 
 
 def start_nodes(
-    ensemble: Ensemble, acquired: SwarmEstimate, solved: BoolArray, core: FusionCore
+    ensemble: Ensemble, acquired: SwarmEstimate, solved: BoolArray, core: PoseCore
 ) -> Ensemble:
     """Track the `solved` nodes, and solve them again from the window in each subfilter and twin.
 
@@ -101,7 +101,7 @@ def start_nodes(
     return started
 
 
-def drop_rivals(ensemble: Ensemble, core: FusionCore) -> None:
+def drop_rivals(ensemble: Ensemble, core: PoseCore) -> None:
     """Start a young bank again in place, if the window now refutes all rivals of its first map.
 
     A twin would take minutes to leave a false minimum. The floor's `doubt` counts the tries left.
@@ -146,7 +146,7 @@ def _are_twins_far(ensemble: Ensemble, graph: FactorGraph) -> bool:
 
 
 def _solve_bank(
-    ensemble: Ensemble, bodies: Bodies, start: FloatArray, solved: BoolArray, core: FusionCore
+    ensemble: Ensemble, bodies: Bodies, start: FloatArray, solved: BoolArray, core: PoseCore
 ) -> FloatArray:
     """Fit the `solved` nodes of all subfilters and twins in place, and return the subfilters."""
     params, states, silent = ensemble.params, ensemble.layers[:, :, :SCALE], mark_silent(ensemble)

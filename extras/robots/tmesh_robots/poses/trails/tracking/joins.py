@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.acquire import acquire_poses
 from tmesh_robots.poses.trails.acquisition.stages import build_team_graph
 from tmesh_robots.poses.trails.graph.ranks import find_upper_median
@@ -29,7 +29,7 @@ def can_track(estimate: SwarmEstimate) -> bool:
 
 
 def start_track(
-    acquired: SwarmEstimate, old: Ensemble | None, core: FusionCore, params: TrackingParams
+    acquired: SwarmEstimate, old: Ensemble | None, core: PoseCore, params: TrackingParams
 ) -> tuple[SwarmEstimate, Ensemble]:
     """Make the hypotheses of an acquisition the filter's ensemble, in place of an `old` one."""
     window, solved = acquired.graph.window, _mark_solved(acquired)
@@ -66,7 +66,7 @@ def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
 
 
 def join_nodes(
-    ensemble: Ensemble, track: SwarmEstimate, core: FusionCore
+    ensemble: Ensemble, track: SwarmEstimate, core: PoseCore
 ) -> tuple[SwarmEstimate, Ensemble]:
     """Acquire the nodes that the `track` does not publish, against those that it does."""
     window, params = ensemble.window, ensemble.params

@@ -12,9 +12,9 @@ from collections import defaultdict
 
 import numpy as np
 
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.encoding import Reader
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.frontend.backlog import select_keyframes
 from tmesh_robots.poses.trails.graph.window import NEVER, Window
 from tmesh_robots.poses.trails.messages.checkpoint import Checkpoint
@@ -31,7 +31,7 @@ _MIN_BLOCKS = 4
 
 
 def replay_blocks(
-    checkpoint: Checkpoint, window: Window, core: FusionCore, params: TrackingParams
+    checkpoint: Checkpoint, window: Window, core: PoseCore, params: TrackingParams
 ) -> Checkpoint:
     """Advance an old `checkpoint` by each block that it lacks of most robots, and of over 2f.
 

@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.acquisition.stages import acquire_swarm
 from tmesh_robots.poses.trails.graph.window import NEVER
 from tmesh_robots.poses.trails.integrity.estimate import SwarmEstimate
@@ -24,7 +24,7 @@ from tmesh_robots.relax.commands import Table
 
 
 def run_tick(
-    state: Ensemble, audit: bool | None, core: FusionCore
+    state: Ensemble, audit: bool | None, core: PoseCore
 ) -> tuple[SwarmEstimate, Ensemble | None]:
     """Bring `state` from its checkpoint to the newest reports. `audit` forces an audit.
 

@@ -5,8 +5,8 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.counting import FusionCore
 from tmesh.support.compiled import compiled
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
 from tmesh_robots.poses.trails.graph.poses import move_into, square_offset, wrap_angle
 from tmesh_robots.poses.trails.integrity.anchoring import is_steerable
@@ -39,7 +39,7 @@ def build_graph(ensemble: Ensemble) -> FactorGraph:
 
 
 def update(
-    prior: Ensemble, motion: Table, graph: FactorGraph, advances: bool, core: FusionCore
+    prior: Ensemble, motion: Table, graph: FactorGraph, advances: bool, core: PoseCore
 ) -> Ensemble:
     """Correct `prior` by the residuals that it does not include yet, and judge each odometry.
 
@@ -83,7 +83,7 @@ def _correct(
     counts: IntArray,
     edges: Table,
     with_bank: bool,
-    core: FusionCore,
+    core: PoseCore,
 ) -> FloatArray:
     """Run the ensemble's `own` correction in place, and in the same exchange that of the bank.
 

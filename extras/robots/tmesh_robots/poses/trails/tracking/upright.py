@@ -10,7 +10,7 @@ There is no doubt if the image would not even fit then.
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import FusionCore
+from tmesh_robots.poses.core import PoseCore
 from tmesh_robots.poses.trails.graph.poses import round_poses
 from tmesh_robots.poses.trails.integrity.challenge import Challenge
 from tmesh_robots.poses.trails.tracking.ensemble import Ensemble
@@ -19,7 +19,7 @@ from tmesh_robots.poses.trails.tracking.silence import mark_silent
 from tmesh_robots.relax.commands import Z
 
 
-def lower_doubt(ensemble: Ensemble, core: FusionCore) -> None:
+def lower_doubt(ensemble: Ensemble, core: PoseCore) -> None:
     """Count one checkpoint in place, unless a subfilter still fits the window upside down."""
     window, params, frame = ensemble.window, ensemble.params, ensemble.present[-1]
     if frame["doubt"] > params.upright_checkpoints and window.is_floating.any():

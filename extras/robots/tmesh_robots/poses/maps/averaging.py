@@ -10,24 +10,21 @@ import numpy as np
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.fusion import states
-from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.graphs.graph import Graph
+from tmesh.fusion.opinions import measure_entropies
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled_when_hot
+from tmesh_robots.poses.core import PoseCore
 
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]
-
-_BATCH = 1 << 14
 
 _SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
 
 
 def average_rotations(
-    links: Links, rotations: FloatArray, core: FusionCore, trace: Trace | None
+    links: Links, rotations: FloatArray, core: PoseCore, trace: Trace | None
 ) -> FloatArray:
     """Refine `rotations` by gossip along `links`. With a `trace`, append each entropy to it."""
     if not len(links):
@@ -48,34 +45,7 @@ def average_rotations(
     return rotations
 
 
-def measure_entropies(links: Links, rotations: FloatArray, core: FusionCore) -> IntArray:
-    """Mix the rotations that each agent's neighbours predict for it. Return the entropies (n,).
-
-    A prediction counts by its link's precision, so that a vague link cannot cost an agent its pose.
-    """
-    weights, mixtures = 1 / links.turn_variances, np.zeros((links.agents, 4, 4))
-    totals = np.bincount(links.ends.ravel(), np.tile(weights, 2))
-    frames = core.quantise(rotations)
-    for side, sign in (0, -1), (1, 1):
-        agents, others = links.ends[side], links.ends[1 - side]
-        for batch in (slice(start, start + _BATCH) for start in range(0, len(links), _BATCH)):
-            turns = core.quantise(links.rotations[:, batch] * [[1], [sign], [sign], [sign]])
-            predictions = core.run_compose(frames.take(others[batch], axis=0), turns)
-            own, predictions = agents[batch].copy(), np.ascontiguousarray(predictions)
-            _mix_predictions(own, predictions, weights[batch] / totals[own], mixtures)
-    return core.measure_entropies(states.to_complex(core.quantise(mixtures.transpose(2, 0, 1))))
-
-
-@compiled_when_hot
-def _mix_predictions(
-    agents: IntArray, predictions: motions.Parts, shares: FloatArray, mixtures: FloatArray
-) -> None:
-    for index in range(len(agents)):
-        q = motions.normalise(motions.get_rotation(predictions.T, index))
-        motions.add_projector(mixtures[agents[index]], q, shares[index])
-
-
-def _project_axes(axes: IntArray, core: FusionCore) -> FloatArray:
+def _project_axes(axes: IntArray, core: PoseCore) -> FloatArray:
     """Fit a rotation to each agent's `axes` (n, 3, 3), by registering them with the unit axes."""
     seen = np.concatenate([axes, -axes], axis=1).reshape(-1, 3).T / 2**core.f
     sets = np.repeat(np.arange(len(axes)), 2 * AXES)
@@ -87,7 +57,7 @@ def _trace_sweeps(
     axes: IntArray,
     coloured: ColouredLinks,
     couplings: IntArray,
-    observer: FusionCore,
+    observer: PoseCore,
     trace: Trace,
 ) -> None:
     """Repeat sweeps on the software core `observer`, and append their entropies to `trace`."""

@@ -5,9 +5,10 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.fusion.builders import make_links, open_core, to_batch, to_scipy
-from tmesh.fusion.averaging import average_rotations
+from extras.robots.tests.poses.maps.builders import open_core
+from tests.sw.fusion.builders import make_links, to_batch, to_scipy
 from tmesh.fusion.sheaf.motions import make_identities
+from tmesh_robots.poses.maps.averaging import average_rotations
 
 P, Q = Rotation.random(5, rng=0), Rotation.random(5, rng=1)
 

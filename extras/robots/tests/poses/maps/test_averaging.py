@@ -5,12 +5,14 @@ import numpy as np
 import pytest
 from scipy.stats import entropy
 
-from tests.sw.fusion.builders import make_links, open_core, scatter, to_batch, to_scipy, turn
+from extras.robots.tests.poses.maps.builders import open_core
+from tests.sw.fusion.builders import make_links, scatter, to_batch, to_scipy, turn
 from tmesh.core.devices.software import open_model
-from tmesh.fusion.averaging import average_rotations, measure_entropies
-from tmesh.fusion.counting import FusionCore
+from tmesh.fusion.opinions import measure_entropies
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import make_identities
+from tmesh_robots.poses.core import PoseCore
+from tmesh_robots.poses.maps.averaging import average_rotations
 
 
 def test_gossip_spreads_the_gap_of_a_cycle_evenly():
@@ -46,5 +48,5 @@ def test_gossip_survives_axes_that_overflow():
     links = Links(40, ends, half_turns, np.zeros((2, 3, 40)), *np.ones((2, 40)))
     device = open_model("ecpix5-map")
     device.run_pauli_sweeps = lambda axes, *_: np.full_like(axes, -(2**17))
-    rotations = average_rotations(links, half_turns, FusionCore(device), None)
+    rotations = average_rotations(links, half_turns, PoseCore(device), None)
     assert np.linalg.norm(rotations, axis=0) == pytest.approx(1)
