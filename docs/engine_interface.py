@@ -10,17 +10,9 @@ from pathlib import Path
 from tmesh.core.config import CONFIGS, DEFAULT_ENGINE
 from tmesh.core.isa import tables
 from tmesh.core.isa.commands import Command
-from tmesh_hw.ip import package
-from tmesh_hw.ip.data_sheet import read_part
 
 PAGE = Path(__file__).with_name("engine-interface.md")
 GENERATED = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
-
-#: The fields of `CoreConfig` that a tensor engine may vary.
-PARAMETERS = [
-    *("link", "cordics", "clock_hz"),
-    *("tensor_interval", "tensor_states", "tensor_operators", "tensor_links"),
-]
 
 
 def select_rows(table: str, names: Collection[str]) -> str:
@@ -32,14 +24,10 @@ def select_rows(table: str, names: Collection[str]) -> str:
 def build_parts() -> dict[str, str]:
     """Return the text for each marker of the page."""
     header, reply, commands, statuses, _counters = tables.of_packets()
-    parameters, _ports, registers = package.tables().split("\n\n", maxsplit=2)
     tensor_commands = [command.name for command in Command.of(CONFIGS[DEFAULT_ENGINE])]
     return {
-        "parameters": select_rows(parameters, PARAMETERS),
-        "registers": registers,
         "packets": "\n\n".join([header, reply, statuses]),
         "commands": select_rows(commands, tensor_commands),
-        "tiles": read_part("tiles"),
         "frames": "\n\n".join(tables.of_frames()),
     }
 

@@ -9,6 +9,9 @@
 A routed layout then gets the views of a hard macro, and on request the foundry's DRC and LVS.
 A large block has the stage repeaters instead of setup. The foundry's margins add the stages slews,
 first-hold, resize and last-setup.
+
+After the clock tree, OpenROAD resizes and buffers paths until they have 6 % of the period to spare,
+or it gets no further. It then delays the short paths, with a margin for their hold times.
 """
 
 import functools
