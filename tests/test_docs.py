@@ -22,7 +22,6 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.weigh import COMPARED
 from tmesh.fusion import KINDS
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.ip.data_sheet import read_part
 from tmesh_hw.tensor import formats
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.level_memory import LEVEL
@@ -138,10 +137,6 @@ def test_no_page_names_a_commit() -> None:
     """Releases have version numbers, and docs/tables.json has the commit of each table."""
     assert find_commit_hashes("At `c4705b8`, 1000000 runs defaced Ed25519.") == ["c4705b8"]
     assert not [(page, word) for page, text in TEXTS.items() for word in find_commit_hashes(text)]
-
-
-def test_the_manual_describes_tiles_as_the_data_sheet_does() -> None:
-    assert read_part("tiles") in TEXTS["docs/engine-interface.md"]
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:

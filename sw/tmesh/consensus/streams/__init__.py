@@ -1,4 +1,4 @@
-"""One agent's part in streams, as a state machine: extras/robots/docs/streams.md specifies it.
+"""One agent's part in streams, as a state machine: docs/protocol.md specifies it.
 
 `StreamAgent` has a `StreamRelay` for each stream that it hears of, and a `Tracker` for each that
 its user started. The relay keeps each recent tick's items in a `TickPool`. `Claims` bounds the

@@ -1,4 +1,4 @@
-"""The lines of the control socket's command `track`, against extras/robots/docs/streams.md."""
+"""The lines of the control socket's command `track`, against docs/socket.md."""
 
 import dataclasses
 import json

@@ -116,7 +116,7 @@ def test_an_oversized_frame_is_refused():
 
 @pytest.mark.parametrize("case", compare.CASES, ids=str)
 def test_delivery_and_delay_are_within_a_tenth_of_ns3s(case):
-    """docs/protocol.md states this bound."""
+    """docs/simulator.md states this bound."""
     theirs = json.loads(compare.FIGURES.read_text(encoding="utf-8"))[str(case)]
     assert compare.run_medium(case) == pytest.approx(theirs, rel=0.1)
 
