@@ -7,9 +7,13 @@ from tmesh.support.extensions import Registry
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.trials import Trial
 
-_BUILT_IN = "choice", "point", "direction", "attitude", "frames", "transaction"
+_PLACES = {
+    "choice": "tmesh.simulation.swarm.trials:ChoiceTrial",
+    "point": "tmesh.simulation.swarm.trials:PointTrial",
+    "direction": "tmesh.simulation.swarm.trials:DirectionTrial",
+    "attitude": "tmesh.simulation.swarm.trials:AttitudeTrial",
+    "frames": "tmesh.simulation.swarm.trials:FramesTrial",
+    "transaction": "tmesh.simulation.swarm.trials:TransactionTrial",
+}
 
-TRIALS: "Registry[type[Trial]]" = Registry(
-    "tmesh.trials",
-    places={kind: f"tmesh.simulation.swarm.trials:{kind.title()}Trial" for kind in _BUILT_IN},
-)
+TRIALS: "Registry[type[Trial]]" = Registry("tmesh.trials", places=_PLACES)

@@ -64,7 +64,13 @@ def test_a_flagged_matrix_gets_further_sweeps(n):
     assert not device.saturations
 
 
-@pytest.mark.parametrize("config", [CONFIG, "ecpix5-map", "ecpix5-trail"])
+@pytest.mark.parametrize(
+    "config",
+    [
+        CONFIG,
+        *(pytest.param(f"ecpix5-{kind}", marks=pytest.mark.robots) for kind in ("map", "trail")),
+    ],
+)
 def test_a_board_refuses_the_other_sizes(config):
     for name in "eigh", "eigvalsh", "entropy":
         with pytest.raises(tmesh.NotSupported, match="sizes 2 and 4; for size 3, use"):

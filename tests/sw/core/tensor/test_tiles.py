@@ -124,6 +124,7 @@ def test_a_call_that_exceeds_the_state_memory_is_refused():
     assert_refused(open_modelled(resize_engine(32, 4)), draw_calls(4), "states, .* room for 32")
 
 
+@pytest.mark.robots
 def test_a_board_for_robots_refuses_joint_states():
     assert_refused(open_modelled("ecpix5-map"), draw_calls(3), "no tensor unit")
 
