@@ -36,7 +36,8 @@ class Registration:
     mean square of the remaining distances, in the points' unit.
 
     `gap` tells how well the points fix the rotation. It is ⅔ for points that spread evenly in
-    space, ½ for a disc, and 0 for a line, about which the rotation is arbitrary.
+    space, ½ for a disc, and 0 for a line, about which the rotation is arbitrary. Below 0.001,
+    rounding alone can turn the result by degrees.
     """
 
     transform: "RigidTransform"
