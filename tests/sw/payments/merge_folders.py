@@ -35,7 +35,7 @@ async def export_twice(folders, judges=None):
         await asyncio.sleep(1)
     for file, content in backup.items():
         file.write_bytes(content)
-    async with running([folders[0], folders[4]]) as (liar, _):
+    async with running(folders[::4], judges[::4]) as (liar, _):
         second = await liar.ledger.pay(100, "credit", 4)
         await asyncio.sleep(1)
     return issued, first, onward, second
