@@ -115,6 +115,7 @@ PACKAGES = {
         kernels=True,
     ),
     "consensus": Package("tmesh/consensus/*", ("tests/sw/consensus",), skipped=("test_schedules",)),
+    "payments": Package("tmesh/payments/*", ("tests/sw/payments",), skipped=("test_merge_judge",)),
     "storage": Package("tmesh/node/storage/*", ("tests/sw/node/storage",)),
     "node": Package(
         "tmesh/node/*",

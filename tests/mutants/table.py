@@ -24,6 +24,7 @@ _CONDITIONS = {
     "golden": "leaves out the models that fusion uses",
     "fusion": "no trails; the gluing's tests, and tests aimed at these mutants, were left out",
     "consensus": _FITTED,
+    "payments": "only its quick tests, and none of a node; the 38 survivors got tests afterwards",
     "storage": _FITTED,
     "trails": "**optimistic**: includes a test that notices any change of bits",
 }

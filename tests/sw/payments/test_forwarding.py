@@ -1,9 +1,12 @@
 """An entry reaches a team that its sender is not in, and a flood of them displaces nothing."""
 
+import contextlib
+
 import cbor2
 import pytest
 
 from tmesh.fusion.blocks.agenda import MAX_AGENDA_BYTES, MAX_ENTRY_BYTES
+from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Cause, Refused
 from tmesh.payments.forwarding import MAX_FORWARDED, SUBSCRIPTION_PERIODS
 from tmesh.payments.keeper import Keeper
@@ -56,8 +59,20 @@ def test_a_sender_repeats_its_entry_in_each_period_until_it_withdraws_it():
         assert sender.keeper.start_period() == [sent]
         relay.keeper.start_period()
         assert [len(relay.hear(sent.frame, source)) for source in (0, 1)] == [1, 0]
-    sender.keeper.withdraw(entry, "c")
-    assert sender.keeper.start_period() == []
+    for _ in range(2):  # a second withdrawal does no harm
+        sender.keeper.withdraw(entry, "c")
+        assert sender.keeper.start_period() == []
+
+
+def test_the_entry_of_a_member_without_a_team_passes_any_relay():
+    genesis = make_genesis(KEYS[:14], TEAMS)
+    relay, target = (make_member(agent, genesis=genesis) for agent in (10, 7))
+    entry = make_issue(relay)
+    with contextlib.closing(LedgerFile(None, KEYS[13])) as store:
+        (sent,) = Keeper(relay.roster, KEYS[13], store).submit(entry, "c")
+    (relayed,) = relay.hear(sent.frame, 13)
+    target.hear(relayed.frame, 10)
+    assert list(target.replica.queue) == [entry]
 
 
 def test_a_sender_has_few_entries_on_their_way():
@@ -128,6 +143,7 @@ def test_a_signed_entry_reaches_its_team_and_a_relay_drops_repeats_and_older_per
     (second,), (third,) = sender.keeper.start_period(), sender.keeper.start_period()
     heard = [len(relay.hear(sent.frame, 3)) for sent in (second, second, first, third)]
     assert heard == [1, 0, 0, 1]
+    assert not make_signing_members(10)[0].hear(third.frame, 2)  # it lies on no route to the team
     target.hear(third.frame, 6)
     assert list(target.replica.queue) == [entry]
 
@@ -154,6 +170,7 @@ def test_a_restored_sender_learns_its_count_of_starts_although_a_liar_asks_first
     (restored,) = make_signing_members(0)
     (stale,) = restored.keeper.submit(entry, "c")
     (_,), (echo,) = (relay.hear(stale.frame, source) for source in (5, 0))
+    assert echo.to == 0
     assert not restored.hear(echo.message, 4)
     (sent,) = restored.keeper.start_period()
     assert relay.hear(sent.frame, 0) == [sent]
@@ -253,3 +270,22 @@ def test_a_route_carries_a_former_teams_blocks_while_their_owner_has_coins_there
     for _ in range(SUBSCRIPTION_PERIODS):
         relay.keeper.start_period()
     assert not is_fetching(relay)
+
+
+@pytest.mark.parametrize("is_behind", [True, False])
+def test_a_member_subscribes_to_a_former_team_until_it_has_caught_up(is_behind):
+    moved = TEAMS | {"a": [1, 2, 3, 12], "c": [0, 6, 7, 8, 9]}
+    geneses = TEAM_GENESIS, make_genesis(KEYS[:13], moved, previous=TEAM_GENESIS.id)
+    neighbour, member = (Bench(*geneses, me=KEYS[agent], follows_all=False) for agent in (1, 0))
+    member.keeper.unchecked_teams.add("a")
+
+    def is_subscribing():
+        frames = (getattr(sent, "frame", bytes(2)) for sent in member.keeper.start_period())
+        return any(frame[1] == LedgerMessage.SUBSCRIPTION for frame in frames)
+
+    assert all(is_subscribing() for _ in range(SUBSCRIPTION_PERIODS))
+    neighbour.decide()
+    if not is_behind:
+        member.keeper.add_certificate(neighbour.state.load_certificate(0))
+    member.hear(neighbour.keeper.logs.build_heartbeat(), 3)
+    assert is_subscribing() == is_behind

@@ -179,3 +179,32 @@ def test_logs_take_turns_in_a_full_heartbeat(monkeypatch):
     payer.issue(*(credit(1, team=team) for team in "bcd"))
     heartbeats = [cbor2.loads(payer.keeper.logs.build_heartbeat()) for _ in range(2)]
     assert sorted(head[1] for heartbeat in heartbeats for head in heartbeat[1:]) == [0, 1, 2, 3]
+
+
+def test_an_announcement_names_only_the_logs_that_have_grown():
+    payer, _ = pay_team_b(1)
+    payer.keeper.start_period()
+    assert payer.keeper.announce() == []
+    payer.decide()
+    (news,) = payer.keeper.announce()
+    assert [head[:3] for head in cbor2.loads(news.frame)[1:]] == [[0, 0, 3]]
+
+
+def test_a_probe_brings_the_lengths_of_a_teams_logs_and_no_items():
+    payer, _ = pay_team_b(3)
+    probe = Bench(TEAM_GENESIS, me=PAYEE).keeper.logs.build_probe(LogId("b", "b"))
+    heads, answer = (cbor2.loads(reply.message) for reply in payer.hear(probe, HONEST))
+    assert [head[:3] for head in heads[1:]] == [[0, 1, 3]]
+    assert (answer[:4], answer[-1]) == ([LedgerMessage.ITEMS, 1, 1, 0], [])
+
+
+def test_a_member_fetches_again_the_items_that_a_rebuild_has_lost():
+    payer, _ = pay_team_b(3)
+    member = Bench(TEAM_GENESIS, me=PAYEE, follows_all=False)
+    run_period(member, {HONEST: payer})
+    member.keeper.start_rebuild("a test")
+    member.store.drop_spare(member.store.find_spare(0)[0])
+    member.advance()
+    assert list_amounts(member) == [2, 3]
+    run_period(member, {HONEST: payer})
+    assert list_amounts(member) == [1, 2, 3]

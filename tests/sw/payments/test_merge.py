@@ -6,9 +6,18 @@ from collections import Counter
 
 import pytest
 
-from tests.sw.payments.bench import KEYS, SECOND_TEAM_GENESIS, TEAM_GENESIS, Bench, credit
+from tests.sw.payments.bench import (
+    KEYS,
+    SECOND_TEAM_GENESIS,
+    TEAM_GENESIS,
+    Bench,
+    certify,
+    credit,
+    make_block,
+)
 from tests.sw.payments.merge_histories import CHAIN_TRICKS, FAIR, TRICKS, RandomHistory
 from tests.sw.payments.merge_oracle import Findings, predict_findings
+from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.payments.history import merge_certificates
 from tmesh.payments.state import BrokenBlock, TeamState
 
@@ -115,6 +124,14 @@ def test_the_digest_tells_classes_and_captured_teams_apart():
     assert len({dataclasses.replace(merged, **change).digest for change in changes}) == len(changes)
 
 
+def list_blocks(*benches):
+    return [
+        bench.state.store.read_certificate(number)
+        for bench in benches
+        for number in range(bench.state.slot.number)
+    ]
+
+
 @pytest.mark.parametrize("is_same_slot", [True, False])
 @pytest.mark.parametrize("genesis", [TEAM_GENESIS, SECOND_TEAM_GENESIS], ids=["1", "2"])
 def test_a_second_payment_that_only_a_receipt_shows_is_pruned_with_the_first(genesis, is_same_slot):
@@ -130,11 +147,36 @@ def test_a_second_payment_that_only_a_receipt_shows_is_pruned_with_the_first(gen
         (paid,) = result.transfer.list_coins()
         spend = payee.sign([paid], [paid.output], receipts=[result.receipt])
         receipts += result.receipt, payee.commit(spend)
-    blocks = [
-        bench.state.store.read_certificate(number)
-        for bench in (public, b, d)
-        for number in range(bench.state.slot.number)
-    ]
-    merged = merge_certificates(blocks, public.roster)
+    merged = merge_certificates(list_blocks(public, b, d), public.roster)
     assert list(merged.captured) == ["a"]
     assert merged.pruned == {receipts[place].id for place in (0, 1, 3)}
+
+
+def make_hidden_branch():
+    """Return a second chain of the team a, which is five slots ahead of a new one."""
+    hidden = Bench(TEAM_GENESIS)
+    for _ in range(5):
+        hidden.decide()
+    return hidden
+
+
+def test_a_receipt_of_a_second_commit_exposes_its_team():
+    public, payee = Bench(TEAM_GENESIS), Bench(TEAM_GENESIS, me=KEYS[4])
+    entry = public.sign([], [credit(100, team="b")], [KEYS[0]])
+    public.commit(entry)
+    receipt = make_hidden_branch().commit(entry)
+    (coin,) = receipt.transfer.list_coins()
+    payee.commit(payee.sign([coin], [coin.output], receipts=[receipt]))
+    merged = merge_certificates(list_blocks(public, payee), public.roster)
+    assert merged.captured == {"a": "a repeated commit in slot 6"}
+
+
+def test_a_teams_own_receipt_adds_no_coin_to_its_chain():
+    public, receipt = Bench(TEAM_GENESIS), make_hidden_branch().issue(credit(100, team="a"))
+    (coin,) = receipt.transfer.list_coins()
+    entry = public.sign([coin], [coin.output], receipts=[receipt])
+    public.decide([entry])
+    commit = certify(TEAM_GENESIS, public.state.slot, make_block(public.state.tip, [COMMIT]))
+    merged = merge_certificates([*list_blocks(public), commit.encoded], public.roster)
+    assert merged.captured == {"a": "a false commit (unknown-input) in slot 1"}
+    assert merged.pruned == {entry.id}

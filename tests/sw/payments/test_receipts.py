@@ -1,14 +1,16 @@
 """A receipt proves one commit, to anybody with the swarm file."""
 
 import dataclasses
+import unicodedata
 
+import cbor2
 import pytest
 
 from tests.sw.consensus.sections.harness import STAND_IN
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.wire.vote_keys import load_bls
 from tmesh.fusion.blocks.agenda import MAX_AGENDA_BYTES, Agenda
-from tmesh.payments import Receipt, SignedTransfer
+from tmesh.payments import Output, Receipt, SignedTransfer
 from tmesh.payments.receipts import is_receipt
 from tmesh.payments.roster import SwarmRoster, name_slot
 from tmesh.support.errors import InvalidCertificate, InvalidInput, NotSupported
@@ -130,3 +132,26 @@ def test_a_genesis_without_the_rule_certifies_no_block():
         replace_votes(receipt, certify(first, block.slot, block.verdict)).verify(bench.roster)
     with pytest.raises(NotSupported):
         SwarmRoster([first])
+
+
+def test_a_long_array_is_refused_by_the_count_of_its_fields():
+    with pytest.raises(InvalidCertificate, match=r"more than \d+ fields"):
+        Receipt.decode(cbor2.dumps(["tmesh receipt 1", *[[]] * 1000]))
+
+
+@pytest.mark.parametrize(
+    ("change", "misfits"),
+    [
+        ({}, []),
+        ({"asset": unicodedata.normalize("NFD", "café")}, []),
+        ({"amount": 3}, ["amount"]),
+        ({"to": KEYS[3]}, ["to"]),
+        ({"asset": "tea", "issuer": BOB}, ["asset", "issuer"]),
+        ({"memo": "rent"}, ["memo"]),
+    ],
+)
+def test_a_receipt_meets_a_demand_for_the_sum_of_a_payees_outputs(change, misfits):
+    receipt = Bench().issue(*(Output(ISSUER, "café", amount, BOB, "") for amount in (3, 4)))
+    demand = {"to": BOB, "asset": "café", "issuer": ISSUER, "amount": 7} | change
+    assert receipt.list_misfits(demand) == misfits
+    assert receipt.pays(**demand) == (not misfits)

@@ -79,3 +79,13 @@ def test_a_coin_passes_a_dead_member_the_other_way_round_a_ring(teams, bridges, 
         swarm.submit(payer, transfer.sign(swarm.roster.swarm_id, [secret]), "a")
         swarm.run_until(15 * PERIOD)
         assert swarm.hosts[payee].keeper.store.list_coins(keys[payee]) == transfer.list_coins()
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_the_unreachable_teams_are_those_without_a_chain_of_linked_teams(seed):
+    teams, mesh = draw_mesh(random.Random(seed))
+    masks = {name: bitmap(team) for name, team in teams.items()}
+    routes = RouteMap(masks, [bitmap(mesh[agent]) for agent in range(35)])
+    members = set().union(*teams.values())
+    apart = [name for name in teams if not is_joined(mesh, members, teams["0"], teams[name])]
+    assert routes.list_unreachable() == apart

@@ -1,5 +1,6 @@
 """The wallet plans valid transfers, so that its owner need not think of outputs."""
 
+import contextlib
 import itertools
 
 import pytest
@@ -7,8 +8,10 @@ import pytest
 from tests.sw.consensus.sections.harness import STAND_IN
 from tmesh.payments import Cause, Refused, Transfer
 from tmesh.payments.logs import LedgerMessage, encode_message
+from tmesh.payments.refusals import MayStillCommit
+from tmesh.payments.sweep import sign_sweep
 from tmesh.payments.transfers import MAX_AMOUNT, Proofs
-from tmesh.payments.wallet import PaymentOrder, Wallet
+from tmesh.payments.wallet import PaymentOrder, Wallet, list_paid_outputs
 
 from .bench import ALICE, BOB, ISSUER, KEYS, SECRETS, TEAM_GENESIS, Bench, credit, make_genesis
 
@@ -226,3 +229,43 @@ def test_the_payee_can_spend_a_payment_from_the_largest_team_that_the_wallet_all
     deliver(payee, payer.judge(entry, *junk)[0].receipt, "b")
     pay(payee, order(1, KEYS[171]))
     assert list_amounts(payee, KEYS[171]) == [1]
+
+
+def test_the_longest_prefix_limits_a_payment_whichever_payee_gets_more(monkeypatch):
+    teams = {"a": [0, 1, 2, 3], "b": [4, 5, 6, 7], "a-far-longer-prefix": [8, 9, 10, 11]}
+    wallet = open_wallet(Bench(make_genesis(KEYS[:12], teams)))
+
+    def find_least_limit(payees):
+        for limit in range(500, 2000, 10):
+            monkeypatch.setattr("tmesh.payments.wallet.MAX_ENTRY_BYTES", limit)
+            with contextlib.suppress(Refused):
+                wallet.plan_issue(PaymentOrder(ISSUER, "credit", payees))
+                return limit
+
+    limits = [find_least_limit({KEYS[4]: near, KEYS[8]: far}) for near, far in [(1, 2), (2, 1)]]
+    assert limits[0] == limits[1] > 500
+
+
+@pytest.mark.parametrize(
+    ("owners", "paid"), [([BOB, ISSUER, ALICE], [BOB, ISSUER]), ([ALICE, ALICE], [ALICE])]
+)
+def test_only_a_later_output_of_the_payer_is_change(owners, paid):
+    transfer = Transfer([], [credit(1, owner) for owner in owners])
+    assert [output.owner for output in list_paid_outputs(transfer, ALICE)] == paid
+
+
+def test_a_sweep_hands_on_coins_of_the_own_team_and_of_another():
+    owner = KEYS[4]
+    bench = Bench(TEAM_GENESIS, me=owner)
+    bench.issue(credit(1, owner, "b"))
+    deliver(bench, Bench(TEAM_GENESIS).issue(credit(2, owner, "b")), "b")
+    coins, swarm_id = bench.store.list_coins(owner), bench.roster.swarm_id
+    bench.judge(*sign_sweep(coins, BOB, swarm_id, SECRETS[owner], bench.store.find_receipt))
+    assert (list_amounts(bench, owner), list_amounts(bench, BOB)) == ([], [1, 2])
+
+
+@pytest.mark.parametrize(
+    ("call_id", "remedy"), [(None, "submit it again"), ("rent", "repeat the call with the id rent")]
+)
+def test_a_call_without_a_verdict_tells_how_to_learn_it(call_id, remedy):
+    assert str(MayStillCommit("the time ran out", call_id)).endswith(remedy)
