@@ -232,7 +232,7 @@ def compute_checksum(fields: Iterable[object]) -> int:
     """Return the CRC-32 of a row: of each blob, each text with a quote mark, and each numeral."""
     checksum = 0
     for field in fields:
-        if type(field) is not bytes:
-            field = field.encode() + b"'" if type(field) is str else b"%r" % field
+        if not isinstance(field, bytes):
+            field = field.encode() + b"'" if isinstance(field, str) else b"%r" % field
         checksum = crc32(field, checksum)
     return checksum
