@@ -93,8 +93,8 @@ def describe_results() -> Iterator[str]:
     yield "| design | target | result |\n|---|---|---|"
     board = {row["board"]: row for row in _read_json("boards.json")}["ecpix5-tensor"]
     clocks, mhz = CONFIGS["ecpix5-tensor"].tensor_interval, board["mhz"]
-    rate = f"one step every {clocks} clocks, or {1e3 * clocks / mhz:.3g} ns"
-    yield f"| the step, in the large engine | FPGA ECP5 85F at {mhz:g} MHz | {rate} |"
+    rate = f"a step starts every {1e3 * clocks / mhz:.3g} ns"
+    yield f"| the large engine | FPGA ECP5 85F at {mhz:g} MHz | {rate} |"
     solvers = {
         "8×8 eigenproblem with vectors": (read_routed("ecp5")["parallel-jacobi n=8"], STEPS[8]),
         "the same without multipliers": (read_routed()["tensor-jacobi n=8"], ()),
@@ -105,14 +105,15 @@ def describe_results() -> Iterator[str]:
         latency = f"latency of at most {cycles.latency / row['mhz']:.1f} µs"
         yield f"| {design} | ECP5 at {row['mhz']} MHz, {size} | {latency} |"
     die = _find_row("tmesh measure asic --routed --margins", "`tensor-step interval=16`")
-    process = f"{die['die, mm²']} mm² in IHP's open 130 nm process"
-    corners = f"{die['MHz, slow']} MHz at the slow corner, {die['MHz, typical']} MHz typically"
-    yield f"| ASIC layout of a step that takes 16 clocks | {process} | {corners} |"
+    process = f"{die['die, mm²']} mm² die in IHP's open 130 nm process"
+    slow = int(die["MHz, slow"])
+    rate = f"a step every {16e3 / slow:.0f} ns, at the slow corner's {slow} MHz"
+    yield f"| ASIC layout of a serial step | {process} | {rate} |"
     engine = "tmesh measure speedup --part engine --picture docs/roofline.svg"
     tuned = _find_row(engine, "a step on separate pairs")["C, ns"]
     processor = _read_json("tables.json")[engine]["processor"]
-    design = "for comparison, the step in tuned float32 C"
-    yield f"| {design} | one core of an {processor} | {tuned} ns |"
+    design = "tuned float32 C, for comparison"
+    yield f"| {design} | one core of an {processor} | a step every {tuned} ns |"
 
 
 def _find_row(command: str, label: str) -> dict[str, str]:

@@ -187,8 +187,8 @@ def test_the_readme_is_short_and_its_table_has_the_figures_of_the_manual() -> No
         luts, mhz, latency = re.search(row.format(family), solvers).groups()
         assert re.search(rf"{mhz} MHz, {luts} LUTs.* at most {latency} µs", readme)
     layout = r"\| `tensor-step interval=16` \| \S+ \| (\S+) \| (\S+) \| \S+ \| (\S+) \|"
-    typical, slow, die = re.search(layout, TEXTS["docs/asic.md"]).groups()
-    assert re.search(rf"{die} mm².* {slow} MHz at the slow corner, {typical} MHz typ", readme)
+    _, slow, die = re.search(layout, TEXTS["docs/asic.md"]).groups()
+    assert re.search(rf"{die} mm².* slow corner's {slow} MHz", readme)
 
 
 def test_no_block_of_a_page_only_defines_functions() -> None:
