@@ -47,7 +47,8 @@ class Host:
             runtime.ledger = LedgerService(home, stack, ports, around)
             stack.callback(self.stop, None)  # before the ledger's file closes
         self.ledger = runtime.ledger
-        runtime.membership = Membership(home, runtime.archive, self.ledger and self.ledger.keeper)
+        keeper = None if self.ledger is None else self.ledger.keeper
+        runtime.membership = Membership(home, runtime.archive, keeper)
         self.certificates = Certificates(runtime, self._settle)
         self.relays = TeamRelays(runtime, self.certificates)
         if runtime.me is not None:
