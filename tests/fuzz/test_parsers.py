@@ -38,6 +38,7 @@ from tmesh.core.isa.identity import PARTS, describe_units, identity
 from tmesh.core.link import Decoder, Frame, encode
 from tmesh.core.link.framing import Header, append_crc
 from tmesh.core.link.udp import decode_datagram, encode_datagrams
+from tmesh.formats import EdgeOptions
 from tmesh.node.cards import link_key
 from tmesh.node.members import Member, Swarm
 from tmesh.node.network.exchange import Exchange
@@ -226,22 +227,22 @@ def parsers() -> dict[str, Parser]:
         "scenario": ([scenario], in_file("read.toml", Scenario.load), InvalidInput),
         "evidence, NPZ": (
             [npz(evidence=chances)],
-            in_file("read.npz", lambda path: tables.evidence(path, 3, 2)),
+            in_file("read.npz", lambda path: tables.load_beliefs(path, 3, 2)),
             InvalidInput,
         ),
         "edges, NPZ": (
             [npz(edges=np.array([[0, 1], [1, 2]]))],
-            in_file("edges.npz", lambda path: tables.edges(path, 3)),
+            in_file("edges.npz", lambda path: tables.load_edges(path, EdgeOptions(3))),
             InvalidInput,
         ),
         "evidence, CSV": (
             [b"0.2,0.8\n0.5,0.5\n1,0\n"],
-            in_file("evidence.csv", lambda path: tables.evidence(path, 3, 2)),
+            in_file("evidence.csv", lambda path: tables.load_beliefs(path, 3, 2)),
             InvalidInput,
         ),
         "edges, CSV": (
             [b"0,1\n1,2\n2,0\n"],
-            in_file("edges.csv", lambda path: tables.edges(path, 3)),
+            in_file("edges.csv", lambda path: tables.load_edges(path, EdgeOptions(3))),
             InvalidInput,
         ),
         "genesis": (

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tmesh.cli.options import console
+from tmesh.cli.consoles import console
 from tmesh.support.errors import InvalidInput, LinkError, TakenOver, WrongWordSize
 
 if TYPE_CHECKING:

@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import console
+from tmesh.cli.consoles import console
 
 
 def doctor(

@@ -8,9 +8,13 @@ import typer
 from tmesh.cli.amounts import AmountCommand, parse_amount, parse_share
 from tmesh.cli.entry import keep_success
 from tmesh.cli.ledger_files import backup, merge, restore, sweep
-from tmesh.cli.ledger_options import KEY_NAMES, expect_commit, report_commit, report_failure
-from tmesh.cli.ledger_options import ReceiptFile as ReceiptFile
-from tmesh.cli.ledger_queries import Owner as Owner
+from tmesh.cli.ledger_options import (
+    KEY_NAMES,
+    ReceiptFile,
+    expect_commit,
+    report_commit,
+    report_failure,
+)
 from tmesh.cli.ledger_queries import balance, coins, history, lookup, receipt, watch
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson

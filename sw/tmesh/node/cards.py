@@ -16,7 +16,7 @@ from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.keys import NO_SWARM
 from tmesh.consensus.wire.vote_keys import VoteKey, VoteSigner
-from tmesh.node.layout import LARGEST_CARD as LARGEST_CARD
+from tmesh.node.layout import LARGEST_CARD
 from tmesh.node.network.addresses import checked_address
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings, read_json, within

@@ -19,11 +19,7 @@ from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
-from tmesh.node.connection import CONTROL as CONTROL
-from tmesh.node.connection import MAX_ADDRESS_BYTES as MAX_ADDRESS_BYTES
-from tmesh.node.connection import RESTART_SECONDS as RESTART_SECONDS
-from tmesh.node.connection import RETRY_SECONDS, stream_replies
-from tmesh.node.connection import open_socket_address as open_socket_address
+from tmesh.node.connection import RESTART_SECONDS, RETRY_SECONDS, stream_replies
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.replies import parse_certificate, parse_provisional

@@ -14,11 +14,7 @@ from tmesh.fusion.reports import decode_report, is_block
 from tmesh.payments.copies import LedgerCopies
 from tmesh.payments.forwarding import FORWARDED, SUBSCRIPTION_PERIODS, Forwarder
 from tmesh.payments.logs import decode_message
-from tmesh.payments.notices import BeliefsWanted as BeliefsWanted
-from tmesh.payments.notices import Notice, Rebuilding, TransferRepeated
-from tmesh.payments.notices import ReceiptArrived as ReceiptArrived
-from tmesh.payments.notices import SlotApplied as SlotApplied
-from tmesh.payments.notices import TeamCaptured as TeamCaptured
+from tmesh.payments.notices import BeliefsWanted, Notice, Rebuilding, TransferRepeated
 from tmesh.payments.refusals import Cause, Refused
 from tmesh.payments.replica import Replica
 from tmesh.payments.roster import SwarmRoster, find_team

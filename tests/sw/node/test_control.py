@@ -21,7 +21,7 @@ from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
 from tmesh.fusion import fallback
 from tmesh.node import service
-from tmesh.node.client import open_socket_address
+from tmesh.node.connection import open_socket_address
 from tmesh.node.control import Control
 from tmesh.node.home import SETTINGS, Home
 from tmesh.support.errors import FileError, InvalidInput, LinkError

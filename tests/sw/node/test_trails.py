@@ -20,7 +20,7 @@ from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.node.client import open_socket_address
+from tmesh.node.connection import open_socket_address
 from tmesh.node.home import SWARM
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders as make_testnet

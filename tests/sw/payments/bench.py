@@ -17,7 +17,8 @@ from tmesh.fusion.blocks.kind import LedgerBlock
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.node.storage.ledger_file import LedgerFile
 from tmesh.payments import Output, Transfer
-from tmesh.payments.keeper import Keeper, SlotApplied
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.notices import SlotApplied
 from tmesh.payments.roster import SwarmRoster
 
 SIGNERS = [Signer.simulated(number, 0) for number in range(174)]

@@ -11,7 +11,8 @@ from tmesh.consensus.sections.effects import Asked, Finalised
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion import collapse
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments.keeper import BeliefsWanted, Keeper, SlotApplied
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.notices import BeliefsWanted, SlotApplied
 from tmesh.payments.replica import believe_by_default
 from tmesh.payments.roster import SwarmRoster
 

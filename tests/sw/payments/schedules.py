@@ -18,7 +18,7 @@ from tmesh.consensus.seam import Broadcast, Persist, Send
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.sections.records import Content
 from tmesh.payments import Transfer
-from tmesh.payments.keeper import ReceiptArrived, SlotApplied, TeamCaptured
+from tmesh.payments.notices import ReceiptArrived, SlotApplied, TeamCaptured
 from tmesh.payments.roster import find_team, name_slot
 from tmesh.payments.store import LogId
 from tmesh.payments.wallet import PaymentOrder, Wallet

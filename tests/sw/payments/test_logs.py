@@ -4,8 +4,8 @@ import cbor2
 import pytest
 
 from tmesh.payments import SignedTransfer, logs
-from tmesh.payments.keeper import ReceiptArrived, TeamCaptured
 from tmesh.payments.logs import LedgerMessage, encode_message
+from tmesh.payments.notices import ReceiptArrived, TeamCaptured
 from tmesh.payments.store import LogId
 from tmesh.support.errors import InvalidInput
 

@@ -11,7 +11,7 @@ from tmesh.fusion.blocks.header import Tip
 from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.transactions.stages import COMMIT
 from tmesh.payments import Cause, Output, Refused, SignedTransfer
-from tmesh.payments.keeper import BeliefsWanted, TeamCaptured
+from tmesh.payments.notices import BeliefsWanted, TeamCaptured
 from tmesh.payments.replica import believe_by_default
 from tmesh.payments.roster import name_slot
 

@@ -10,7 +10,7 @@ from tmesh.fusion.blocks.header import Tip
 from tmesh.fusion.blocks.report import BlockEvidence
 from tmesh.fusion.transactions.stages import ABORT, COMMIT
 from tmesh.payments import Cause, Output, SignedTransfer, Transfer
-from tmesh.payments.keeper import BeliefsWanted, SlotApplied, TeamCaptured
+from tmesh.payments.notices import BeliefsWanted, SlotApplied, TeamCaptured
 from tmesh.payments.roster import name_slot
 
 from . import formats

@@ -6,7 +6,7 @@ import pytest
 
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.returns import PRESENCE
-from tmesh.payments.keeper import SlotApplied
+from tmesh.payments.notices import SlotApplied
 
 from .harness import DELTA, HOP, LedgerSwarm
 from .test_vouching import sign_issue

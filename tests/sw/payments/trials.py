@@ -5,7 +5,7 @@ The oracle still judges each block. The trials add the promises on slots and sim
 
 import itertools
 
-from tmesh.payments.keeper import SlotApplied
+from tmesh.payments.notices import SlotApplied
 
 from .harness import DELTA, PERIOD
 from .oracle import Judge

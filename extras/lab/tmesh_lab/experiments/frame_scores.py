@@ -63,13 +63,13 @@ def count_parts(result: FoundFrames, truth: Rotation, honest: BoolArray) -> Fram
     return FrameCount(int(honest.sum()), framed, wrong)
 
 
-def summarise_frames(counts: Sequence[FrameCount], prefix: str = "") -> Row:
+def summarise_frames(counts: Sequence[FrameCount]) -> Row:
     """Return the columns for some results of `count_frames`."""
     shares = [(count.framed - count.wrong) / count.honest for count in counts]
     return {
-        f"{prefix}turned runs": sum(count.is_turned for count in counts),
-        f"{prefix}wrong frames": sum(count.wrong for count in counts),
-        f"{prefix}right frames, %": f"{100 * np.mean(shares):.1f}",
+        "turned runs": sum(count.is_turned for count in counts),
+        "wrong frames": sum(count.wrong for count in counts),
+        "right frames, %": f"{100 * np.mean(shares):.1f}",
     }
 
 

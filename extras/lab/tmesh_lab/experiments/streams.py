@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.node.client import Client, open_socket_address
+from tmesh.node.client import Client
+from tmesh.node.connection import open_socket_address
 from tmesh.support import checks
 from tmesh.support.errors import ToolError
 from tmesh_lab.experiments import etcd, live

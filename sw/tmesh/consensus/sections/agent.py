@@ -266,9 +266,6 @@ class SectionAgent:
             raise InvalidInput(f"{name}: it must be an integer with bit a set for each agent a")
         return int(agents)
 
-    def note_lag(self, seconds: float) -> None:
-        """Do nothing; earlier hosts call this. A peer can cause lag, so no timer depends on it."""
-
     def list_unanswered(self) -> list[Asked]:
         """List the open slots that wait for the host's evidence."""
         sections = {i.scope.slot: i.section for i in self.instances.values() if i.is_asked}

@@ -58,14 +58,6 @@ def mark_firm(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) 
     return forest.mark_largest_part() & (count > 0)
 
 
-def is_unconfirmed(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) -> bool:
-    """Tell whether doubt or disputed links cost the `kept` links' largest part half its agents."""
-    if kept.all():
-        return False
-    held, firm = links.mark_largest_part(kept), mark_firm(links, kept, doubtful)
-    return bool(2 * np.count_nonzero(firm) <= np.count_nonzero(held))
-
-
 def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> bool:
     """Tell whether one kept link alone holds over f agents, against a link that was pruned."""
     forest = links.adjacency.span_forest(kept)

@@ -25,7 +25,6 @@ from tmesh.node.ledger.waits import await_verdict, catch_up, run_call, run_query
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.account import Cursor, HistoryRow
 from tmesh.payments.account import Holding as Holding
-from tmesh.payments.account import sum_coins as sum_coins
 from tmesh.payments.receipts import Receipt, find_input_receipts
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.state import TransferResult

@@ -4,8 +4,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
-from tmesh.node.ledger.failures import describe_failure as describe_failure
-from tmesh.node.ledger.failures import parse_failure as parse_failure
 from tmesh.payments.account import HistoryRow
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause

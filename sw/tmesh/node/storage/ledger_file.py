@@ -12,8 +12,7 @@ from tmesh.node.storage import ledger_salvage as salvage
 from tmesh.node.storage import ledger_schema as schema
 from tmesh.node.storage.checked_tables import Row, TableSchema
 from tmesh.node.storage.ledger_schema import VERSION
-from tmesh.node.storage.wallet_tables import StoredCall as StoredCall
-from tmesh.node.storage.wallet_tables import WalletTables
+from tmesh.node.storage.wallet_tables import StoredCall, WalletTables
 from tmesh.payments.receipts import is_receipt
 from tmesh.payments.store import BlockChanges, DamagedState, LogId, SlotCounts
 from tmesh.payments.transfers import Output

@@ -3,7 +3,6 @@
 import functools
 from pathlib import Path
 
-from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats.evidence.beliefs import BeliefTable, parse_beliefs
 from tmesh.formats.evidence.commit_beliefs import parse_commit_beliefs
 from tmesh.formats.npz import read_belief_array, read_edge_array
@@ -43,13 +42,3 @@ def load_edges(path: Path, options: EdgeOptions) -> EdgeList:
     if is_npz(path):
         return read_edge_array(path, options)
     return _parse_edges_once(path, read_text(path, SCENARIO_LIMITS), options)
-
-
-def evidence(path: Path, agents: int, outcomes: int) -> FloatArray:
-    """Read the agents' outcome probabilities from a file, as an array (agents, outcomes)."""
-    return load_beliefs(path, agents, outcomes).probabilities.copy()
-
-
-def edges(path: Path, agents: int) -> IntArray | FloatArray:
-    """Read a file of links as rows (agent, agent), or (seconds, agent, agent) if it has times."""
-    return load_edges(path, EdgeOptions(agents)).to_array()

@@ -38,10 +38,9 @@ def read_sent(effects: list[Any]) -> dict[int, Gossip]:
     return {e.to: Gossip.decode(e.message, 4) for e in effects if isinstance(e, Send)}
 
 
-def test_no_timer_depends_on_other_slots_or_the_hosts_lag() -> None:
-    def list_all_timers(junk: int, lag: float) -> list[float]:
+def test_no_timer_depends_on_other_slots() -> None:
+    def list_all_timers(junk: int) -> list[float]:
         swarm, agent = make_agent()
-        agent.note_lag(lag)
         for slot in (Slot("dock", number) for number in range(1, junk + 1)):
             offer = swarm.sign_item(1, Topic(Form.OFFER, slot.number), slot=slot)
             swarm.inject_gossip(1, 0, offer, slot=slot)
@@ -53,7 +52,7 @@ def test_no_timer_depends_on_other_slots_or_the_hosts_lag() -> None:
         return sorted(list_timers(effects))
 
     # A beat, the window, the window and 2Δ, epoch 1, and a turn of the offers.
-    assert list_all_timers(0, 0) == list_all_timers(60, 0.5) == [1, 7, 207, 300, 407]
+    assert list_all_timers(0) == list_all_timers(60) == [1, 7, 207, 300, 407]
 
 
 def test_an_abandoned_slot_falls_silent() -> None:

@@ -22,7 +22,8 @@ from tmesh import Client, LinkError, Node, TMeshError, merge
 from tmesh.node import testnet
 from tmesh.node.home import SETTINGS, SWARM, Home
 from tmesh.node.storage.journal import Journal
-from tmesh.node.storage.ledger_file import LedgerFile, StoredCall
+from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.node.storage.wallet_tables import StoredCall
 from tmesh.payments import MayStillCommit, SignedTransfer
 from tmesh.support.errors import FileError
 

@@ -13,11 +13,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tmesh.formats import EdgeOptions
 from tmesh.formats.text import Limits
 from tmesh.simulation.swarm import tables
 from tmesh.support.errors import TMeshError
 
 P = np.array([[0.2, 0.3, 0.5], [1.0, 0.0, 0.0], [0.1, 0.1, 0.8]])
+THREE = EdgeOptions(agents=3)
 
 
 def npz(**arrays: object) -> bytes:
@@ -47,14 +49,16 @@ def test_evidence_and_edges_are_read_from_both_kinds_of_file(tmp_path: Path) -> 
     (tmp_path / "p.npz").write_bytes(npz(evidence=P))
     (tmp_path / "single.npz").write_bytes(npz(evidence=P.astype(np.float32)))
     for path in tmp_path.iterdir():
-        np.testing.assert_allclose(tables.evidence(path, 3, 3), P, atol=1e-7)
+        np.testing.assert_allclose(tables.load_beliefs(path, 3, 3).probabilities, P, atol=1e-7)
     (tmp_path / "e.csv").write_text("from,to\n0,1\n1,2\n")
     (tmp_path / "e.npz").write_bytes(npz(edges=np.array([[0, 1], [1, 2]], dtype=np.uint8)))
     for path in (tmp_path / "e.csv", tmp_path / "e.npz"):
-        np.testing.assert_array_equal(tables.edges(path, 3), [[0, 1], [1, 2]])
+        np.testing.assert_array_equal(tables.load_edges(path, THREE).to_array(), [[0, 1], [1, 2]])
     trace = tmp_path / "trace.csv"
     trace.write_text("time,i,j\n0,0,1\n1.5,1,2\n")
-    np.testing.assert_array_equal(tables.edges(trace, 3), [[0, 0, 1], [1.5, 1, 2]])
+    np.testing.assert_array_equal(
+        tables.load_edges(trace, THREE).to_array(), [[0, 0, 1], [1.5, 1, 2]]
+    )
 
 
 EVIDENCE = {
@@ -127,7 +131,7 @@ def test_evidence_that_is_wrong_is_named(
     path = tmp_path / "own.npz"
     path.write_bytes(data)
     with pytest.raises(TMeshError, match=rf"own\.npz: {reason}") as caught:
-        tables.evidence(path, 3, 3)
+        tables.load_beliefs(path, 3, 3)
     assert "\n" not in str(caught.value)
 
 
@@ -145,20 +149,19 @@ EDGES = {
 def test_edges_that_are_wrong_are_named(reason: str, tmp_path: Path) -> None:
     np.savez(path := tmp_path / "own.npz", edges=EDGES[reason])
     with pytest.raises(TMeshError, match=rf"own\.npz: edges: {reason}"):
-        tables.edges(path, 3)
+        tables.load_edges(path, THREE)
 
 
 def test_an_array_may_have_unix_times_and_count_from_one(tmp_path: Path) -> None:
     np.savez(path := tmp_path / "own.npz", edges=[[1.7e9, 1, 2], [1.7e9 + 20, 2, 3]])
-    assert tables.edges(path, 3).tolist() == [[0, 0, 1], [20, 1, 2]]
+    assert tables.load_edges(path, THREE).to_array().tolist() == [[0, 0, 1], [20, 1, 2]]
 
 
 def test_a_file_that_changes_is_read_again(tmp_path: Path) -> None:
     (path := tmp_path / "own.csv").write_text("0,1\n1,2\n")
-    tables.edges(path, 3)[:] = 0
-    assert tables.edges(path, 3).tolist() == [[0, 1], [1, 2]]
+    assert tables.load_edges(path, THREE).to_array().tolist() == [[0, 1], [1, 2]]
     path.write_text("0,2\n1,2\n")
-    assert tables.edges(path, 3).tolist() == [[0, 2], [1, 2]]
+    assert tables.load_edges(path, THREE).to_array().tolist() == [[0, 2], [1, 2]]
 
 
 def test_a_path_without_a_table_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -169,7 +172,7 @@ def test_a_path_without_a_table_is_named(tmp_path: Path, monkeypatch: pytest.Mon
         (Path("/dev/zero"), "over 1,024 bytes"),
     ):
         with pytest.raises(TMeshError, match=f"{path}: {reason}"):
-            tables.evidence(path, 3, 3)
+            tables.load_beliefs(path, 3, 3)
 
 
 @pytest.fixture(scope="module")
@@ -178,9 +181,9 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("tables")
 
 
-READERS: dict[str, Callable[[Path, int], object]] = {
-    "evidence": partial(tables.evidence, outcomes=3),
-    "edges": tables.edges,
+READERS: dict[str, Callable[[Path], object]] = {
+    "evidence": partial(tables.load_beliefs, agents=3, outcomes=3),
+    "edges": partial(tables.load_edges, options=THREE),
 }
 
 
@@ -203,4 +206,4 @@ def test_a_damaged_archive_raises_nothing_else(
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         with contextlib.suppress(TMeshError):
-            READERS[reader](path, 3)
+            READERS[reader](path)
