@@ -29,7 +29,7 @@ else:
         "tmesh_robots.poses.logs.log": "TrailLog",
         "tmesh_robots.poses.replay": "read_log",
     }
-    __getattr__ = load_on_demand(__name__, _SOURCES)
+    __getattr__, __dir__ = load_on_demand(__name__, _SOURCES)
 
 
 __all__ = [
@@ -44,7 +44,3 @@ __all__ = [
     "read_questions",
     "read_trails",
 ]
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})

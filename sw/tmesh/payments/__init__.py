@@ -39,7 +39,7 @@ else:
         "tmesh.payments.state": "TransferResult",
         "tmesh.payments.transfers": "Coin Output Transfer",
     }
-    __getattr__ = load_on_demand(__name__, _SOURCES)
+    __getattr__, __dir__ = load_on_demand(__name__, _SOURCES)
 
 __all__ = [
     "Cause",
@@ -53,7 +53,3 @@ __all__ = [
     "Transfer",
     "TransferResult",
 ]
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})

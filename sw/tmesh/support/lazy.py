@@ -5,12 +5,15 @@ in a table for `load_on_demand`. tests/test_imports.py checks that both lists ag
 """
 
 import importlib
+import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
 
-def load_on_demand(module: str, table: Mapping[str, str]) -> Callable[[str], Any]:
-    """Return a `__getattr__` (PEP 562) for `module`, which imports the names in `table`.
+def load_on_demand(
+    module: str, table: Mapping[str, str]
+) -> tuple[Callable[[str], Any], Callable[[], list[str]]]:
+    """Return `__getattr__` and `__dir__` (PEP 562) for `module`, which add the names in `table`.
 
     The table maps each source module to its names, separated by spaces.
     """
@@ -21,4 +24,4 @@ def load_on_demand(module: str, table: Mapping[str, str]) -> Callable[[str], Any
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
         return getattr(importlib.import_module(sources[name]), name)
 
-    return load_name
+    return load_name, lambda: sorted({*vars(sys.modules[module]), *sources})

@@ -8,10 +8,6 @@ if TYPE_CHECKING:
     from tmesh.consensus.wire.keys import KeySet, Signer
 else:
     _SOURCES = {"tmesh.consensus.wire.keys": "KeySet Signer"}
-    __getattr__ = load_on_demand(__name__, _SOURCES)
+    __getattr__, __dir__ = load_on_demand(__name__, _SOURCES)
 
 __all__ = ["KeySet", "Signer"]
-
-
-def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__})
