@@ -32,15 +32,6 @@ class Graph:
             layer = set().union(*(self.neighbours[agent] for agent in layer)) - seen
             seen |= layer
 
-    def measure_distances(self, start: int, targets: set[int]) -> dict[int, int]:
-        """Return the number of links from `start` to each target that it can reach."""
-        distances: dict[int, int] = {}
-        for distance, layer in enumerate(self.walk_layers(start)):
-            distances |= dict.fromkeys(layer & targets, distance)
-            if len(distances) == len(targets):
-                break
-        return distances
-
     def find_largest_part(self) -> list[int]:
         """List the agents of the largest connected component, in ascending order.
 

@@ -20,7 +20,6 @@ def graph(oracle: nx.Graph) -> Graph:
 def test_parts_and_distances_are_those_of_networkx(graph: Graph, oracle: nx.Graph) -> None:
     part = graph.find_largest_part()
     assert set(part) == max(nx.connected_components(oracle), key=len)
-    assert graph.measure_distances(part[0], set(oracle)) == nx.shortest_path_length(oracle, part[0])
     diameter = nx.diameter(oracle.subgraph(part))
     assert diameter / 2 <= graph.estimate_diameter(part[0]) <= diameter
 
