@@ -9,6 +9,9 @@ import pytest
 
 from tests.sources import ROOT
 from tests.sw.node.links import find_free_port
+from tmesh import InvalidInput, fuse
+from tmesh.cli.node_text import format_value
+from tmesh.fusion import KINDS
 
 TRIAL = """
 import numpy as np
@@ -68,3 +71,21 @@ def test_a_scenario_simulates_and_draws_the_kind_with_its_liar(run_python, tmp_p
     assert "All 3 honest agents certified the depth [4.25]." in printed
     assert re.search(r"depth: error +0.25  m", printed)
     assert (tmp_path / "lake.svg").exists()
+
+
+@pytest.mark.parametrize(
+    ("plain", "line"), [(4.5, "4.5"), ([1, 2.5], "1 2.5"), ({"verdict": 3}, '{"verdict": 3}')]
+)
+def test_a_result_of_any_shape_is_printed(plain, line):
+    assert format_value("depth", plain) == line
+
+
+@pytest.mark.parametrize("code", [2, 300])
+def test_a_kind_needs_a_free_code(monkeypatch, code):
+    page = (ROOT / "docs/extending.md").read_text(encoding="utf-8")
+    names = {"__name__": "__main__"}
+    exec(re.search(r"```python\n(.*?)KINDS\[", page, re.DOTALL)[1], names)
+    monkeypatch.setattr(names["DepthKind"], "code", code)
+    monkeypatch.setitem(KINDS.own, "depth", names["DepthKind"]())
+    with pytest.raises(InvalidInput, match="that no other has"):
+        fuse([names["Depth"](4.2)])

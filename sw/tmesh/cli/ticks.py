@@ -199,6 +199,6 @@ def _format_tick(fields: Mapping[str, Any], stated: Evidence | None = None) -> s
         state += f", {summary}"
     name = f"{format_resource(fields['resource'])}, tick {fields['number']}{generation}"
     plain = fields.get("own_value", fields["value"])
-    value = format_own_value(plain, stated) or format_value(plain)
+    value = format_own_value(plain, stated) or format_value(fields["kind"], plain)
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))
     return escape_controls(f"{name}, {state}: {value}")

@@ -1,5 +1,6 @@
 """How the commands show maps and trails. Matplotlib is optional, so each method loads its part."""
 
+import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -15,7 +16,15 @@ if TYPE_CHECKING:
     from tmesh.simulation.swarm import Answer, Scenario, SectionResult, StreamResult
 
 
-class MapView(KindView):
+class _PlacesView(KindView):
+    def format_result(self, plain: Mapping[str, Any]) -> str:
+        places = [*plain["agents"].items(), *plain["landmarks"].items()]
+        return shlex.join(
+            f"{name}={','.join(f'{x:z.4f}' for x in place)}" for name, place in places
+        )
+
+
+class MapView(_PlacesView):
     """Shows maps."""
 
     inconclusive = "Too few sightings agree for a map."
@@ -52,7 +61,7 @@ class MapView(KindView):
         return len(evidence.seen)
 
 
-class TrailView(KindView):
+class TrailView(_PlacesView):
     """Shows trails."""
 
     inconclusive = "The trails fix no agent's place; the rows `no pose` say why."

@@ -1,12 +1,13 @@
 """The interface through which a kind from another package brings its summaries and pictures."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from tmesh.fusion.kinds import KINDS, is_built_in
 from tmesh.support.errors import NotSupported
 from tmesh.support.extensions import Registry
+from tmesh.support.text import format_json
 
 if TYPE_CHECKING:
     from tmesh.cli.report.symbols import Panel
@@ -56,8 +57,12 @@ class KindView:
         """Draw a result of `tmesh fuse`, in the frame of the agent with the name `frame`."""
         raise NotSupported("--picture: this kind has no picture")
 
-    def summarise(self, plain: Mapping[str, Any]) -> str:
-        """Say in a phrase how far a node's result, given as JSON, can be trusted; or nothing."""
+    def format_result(self, plain: Any) -> str:
+        """Return the line for a conclusive result, as `Kind.describe_result` has converted it."""
+        return " ".join(map(format_json, plain)) if isinstance(plain, list) else format_json(plain)
+
+    def summarise(self, plain: Any) -> str:
+        """Complete "the value has …" with how far such a result can be trusted, or return ""."""
         return ""
 
     def vary_options(
