@@ -89,3 +89,15 @@ def test_a_kind_needs_a_free_code(monkeypatch, code):
     monkeypatch.setitem(KINDS.own, "depth", names["DepthKind"]())
     with pytest.raises(InvalidInput, match="that no other has"):
         fuse([names["Depth"](4.2)])
+
+
+@pytest.mark.parametrize(
+    "entry", ["abyss = depth:GONE", "lake = depth:DEPTH", "trail = depth:DEPTH"]
+)
+def test_a_broken_entry_point_disturbs_no_other_kind(run_python, tmp_path, entry):
+    entries = f"[tmesh.kinds]\n{entry}\ndepth = depth:DEPTH\n"
+    (tmp_path / "depth-1.dist-info/entry_points.txt").write_text(entries, encoding="utf-8")
+    program = (
+        "from tmesh.fusion.kinds import find_kind as f; print(f(bytes([200])), f(b'\\6').name)"
+    )
+    assert run_python("-c", program).split() == ["None", "depth"]

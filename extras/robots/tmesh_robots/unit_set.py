@@ -24,7 +24,7 @@ class PoseUnitSet(UnitSet):
 
     sources = tuple(
         f"tmesh_robots/{path}"
-        for path in ("hw", "geometry/golden", "relax/commands.py", "relax/golden")
+        for path in ("hw", "unit_set.py", "geometry/golden", "relax/commands.py", "relax/golden")
     )
 
     def serves(self, config: CoreConfig) -> bool:

@@ -10,7 +10,15 @@ from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
-from tmesh.fusion.kinds import KINDS, AgentEvidence, AnyKind, Evidence, match_kind, read_kind
+from tmesh.fusion.kinds import (
+    KINDS,
+    AgentEvidence,
+    AnyKind,
+    Evidence,
+    list_usable_kinds,
+    match_kind,
+    read_kind,
+)
 from tmesh.fusion.tracking import TrackingKind
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -154,7 +162,7 @@ def _find_kind(evidence: object) -> AnyKind:
     if kind := match_kind(evidence):
         return kind
     types = ", ".join(
-        kind.evidence_type.__name__ for kind in KINDS.values() if not kind.is_internal
+        kind.evidence_type.__name__ for kind in list_usable_kinds() if not kind.is_internal
     )
     shown = " ".join(reprlib.repr(evidence).split())
     raise InvalidInput(f"evidence must be a label, weights by label, {types} or None, not {shown}")

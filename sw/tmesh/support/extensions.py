@@ -5,8 +5,12 @@ import importlib.util
 import pkgutil
 from collections.abc import Iterator, Mapping, MutableMapping
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 from tmesh.support.errors import NotSupported
+
+if TYPE_CHECKING:
+    from importlib.metadata import Distribution, EntryPoint
 
 #: The top-level packages of the trunk.
 TRUNK = "tmesh", "tmesh_hw", "tmesh_sim"
@@ -61,8 +65,9 @@ def is_present(package: str) -> bool:
 
 @functools.cache
 def list_packages() -> tuple[str, ...]:
-    """List the top-level packages of the trunk, and those that extend it."""
-    extending = {_name_package(place) for _, _, place in _read_entry_points()}
+    """List the top-level packages of the trunk, and the shipped ones that extend it."""
+    shipped = (entry for entry in _read_entry_points() if _is_shipped(entry.dist))
+    extending = {_name_package(entry.value) for entry in shipped}
     return *TRUNK, *sorted(extending.difference(TRUNK))
 
 
@@ -76,21 +81,36 @@ def locate_sources(*sources: str) -> Iterator[Path]:
             yield path.parent / part if spec.submodule_search_locations else path
 
 
-_load = functools.cache(pkgutil.resolve_name)
+@functools.cache
+def _load(place: str) -> Any:
+    try:
+        return pkgutil.resolve_name(place)
+    except (ImportError, AttributeError) as error:
+        raise NotSupported(f"the entry point {place} cannot be loaded: {error}") from error
 
 
 @functools.cache
 def _find_places(group: str) -> dict[str, str]:
-    return {name: place for own, name, place in _read_entry_points() if own == group}
+    places: dict[str, str] = {}
+    for entry in _read_entry_points():
+        if entry.group == group:
+            places.setdefault(entry.name, entry.value)
+    return places
 
 
 @functools.cache
-def _read_entry_points() -> list[tuple[str, str, str]]:
-    """List the group, name and place of each entry point, unless its package was deleted."""
+def _read_entry_points() -> "list[EntryPoint]":
+    """List the entry points, unless their package was deleted. Those of T-MESH itself go first."""
     from importlib.metadata import entry_points  # too slow to import for every command
 
     ours = (entry for entry in entry_points() if entry.group.startswith("tmesh."))
-    return sorted((e.group, e.name, e.value) for e in ours if is_present(_name_package(e.value)))
+    present = (entry for entry in ours if is_present(_name_package(entry.value)))
+    return sorted(present, key=lambda entry: (not _is_shipped(entry.dist), entry.name))
+
+
+@functools.cache
+def _is_shipped(distribution: "Distribution | None") -> bool:
+    return distribution is not None and distribution.name == "tmesh"
 
 
 def _name_package(place: str) -> str:

@@ -3,7 +3,7 @@
 import dataclasses
 import functools
 import random
-from collections import defaultdict
+from collections import ChainMap, UserDict, defaultdict
 from collections.abc import Iterable, Mapping
 from typing import ClassVar
 
@@ -347,8 +347,17 @@ def make_joint_liar(lie: str) -> type[Colluder]:
 #: The Byzantine agents that pass on no certificate.
 DROPPERS = (MuteColluder, BlackHole, BitFlipper)
 
-#: The kinds by their names in a scenario.
-COLLUDERS: dict[str, type[Colluder]] = {
+
+class _JointLiars(UserDict[str, type[Colluder]]):
+    def __init__(self) -> None:
+        """Store nothing, since a script may add a trial at any time."""
+
+    @property
+    def data(self) -> dict[str, type[Colluder]]:  # type: ignore[override]
+        return {lie: make_joint_liar(lie) for trial in TRIALS.values() for lie in trial.lies}
+
+
+_OWN_COLLUDERS: dict[str, type[Colluder]] = {
     "evidence": FalseWitness,
     **{lie: make_joint_liar(lie) for lie in LINK_LIES},
     "mute": MuteColluder,
@@ -365,11 +374,8 @@ COLLUDERS: dict[str, type[Colluder]] = {
     "hide-lock": LockHider,
 }
 
-
-def list_colluders() -> dict[str, type[Colluder]]:
-    """Return `COLLUDERS` with a liar for each joint lie of any kind. It loads all trials."""
-    lies = (lie for trial in TRIALS.values() for lie in trial.lies)
-    return {lie: make_joint_liar(lie) for lie in lies} | COLLUDERS
+#: The liars by their names in a scenario. Only a search for another kind's lie loads its trial.
+COLLUDERS = ChainMap(_OWN_COLLUDERS, _JointLiars())
 
 
 def find_colluder(name: str) -> type[Colluder]:
@@ -377,5 +383,4 @@ def find_colluder(name: str) -> type[Colluder]:
 
     Raises `InvalidInput` for an unknown name.
     """
-    is_known = name in COLLUDERS or ":" in name
-    return plugins.named("byzantine", name, Colluder, COLLUDERS if is_known else list_colluders())
+    return plugins.named("byzantine", name, Colluder, _OWN_COLLUDERS if ":" in name else COLLUDERS)

@@ -94,7 +94,8 @@ def test_a_damaged_certificate_keeps_its_slot_final_until_a_copy_replaces_it(pat
         assert (archive.is_final(SECOND.slot), archive.is_final(THIRD.slot)) == (True, False)
         assert archive.reconciler.open() == Reconciler([FIRST.slot.id]).open()
         assert (archive.lacks(key), archive.add(SECOND), archive.lacks(key)) == (True, True, False)
-    assert caplog.messages == [f"{path}: a certificate is damaged; another node will send it again"]
+    advice = "another node will send it again"
+    assert caplog.messages == [f"{path}: a certificate is damaged; {advice}: {key.hex()}"]
     with opened(path) as archive:
         assert list(archive.values()) == [FIRST, SECOND]
 

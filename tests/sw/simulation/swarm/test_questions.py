@@ -9,7 +9,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tmesh.simulation.adversaries.colluders import list_colluders
+from tmesh.simulation.adversaries.colluders import COLLUDERS
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh.support.errors import InvalidInput
 
@@ -49,10 +49,8 @@ def test_the_value_is_near_the_truth_despite_liars(kind: str, measure_distance: 
     assert json.loads(result.to_json())["answers"][0]["backed"]
 
 
-@pytest.mark.slow_cases(
-    colluder=set(list_colluders()) - {"equivocate", "evidence", "deceive", "turn"}
-)
-@pytest.mark.parametrize("colluder", list_colluders())
+@pytest.mark.slow_cases(colluder=set(COLLUDERS) - {"equivocate", "evidence", "deceive", "turn"})
+@pytest.mark.parametrize("colluder", list(COLLUDERS))
 def test_no_colluder_spoils_the_frames_or_the_direction_in_them(colluder: str) -> None:
     result = run_swarm({"kind": "frames", "then": {"kind": "direction"}}, byzantine={colluder: 2})
     frames, direction = result.answers
