@@ -113,12 +113,12 @@ async def test_an_endless_seal_is_not_downloaded(tmp_path):
 @pytest.mark.parametrize("subject", [Subject.SWARM, Subject.CANDIDATE])
 @simulated
 async def test_keys_that_no_quorum_chose_are_not_examined(tmp_path, subject):
-    """A key takes 2 ms, and a message has room for 15,000."""
+    """A key costs a multiplication on the curve, and a message has room for 15,000."""
     folders = make_swarm(tmp_path)
     stranger = Member.of(bytes(32), "127.0.0.1:7400")
     text = Home(folders[0]).swarm.successor([stranger]).model_dump_json().encode()
     async with running(folders[:1]) as (node,):
-        with mock.patch.object(keys, "flaw", wraps=keys.flaw) as examine:
+        with mock.patch.object(keys, "is_safe", wraps=keys.is_safe) as examine:
             deliver(node, subject, text if subject == Subject.SWARM else [text, []])
         assert node.status()["refused"] == 1
     assert mock.call(Signer(0, bytes(32)).public) not in examine.call_args_list
