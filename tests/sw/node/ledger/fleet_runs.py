@@ -23,7 +23,7 @@ from tmesh.node.home import Home
 from tmesh.node.ledger import service
 from tmesh.node.ledger.restore import restore_ledger
 from tmesh.node.storage import records
-from tmesh.payments import MayStillCommit
+from tmesh.payments import MayStillCommit, Refused
 
 FUNDS = 1000
 
@@ -66,6 +66,8 @@ class FleetRun:
             )
         except MayStillCommit:
             return False
+        except Refused as refusal:  # each call has its funds, and nobody lies
+            raise AssertionError(f"{call_id} is refused") from refusal
         if not payer.is_killed:
             assert self.told.setdefault(call_id, receipt).id == receipt.id, f"{call_id} paid twice"
         return True

@@ -106,7 +106,7 @@ async def test_bad_payees_are_named_and_nothing_is_paid(tmp_path):
             ({0: 5, 1: -1}, "amount must be"),
             ({1: True}, "amount must be"),
             ({7: 1}, "payees: no member"),
-            ({bytes(32): 1}, "payees: the key"),
+            ({bytes(32): 1}, "payees: 0+ is no safe Ed25519 key"),
             *((shape, "such pairs") for shape in ("12", ["12"], [(1, 2, 3)], None, [1, 2])),
         ]:
             with pytest.raises(InvalidInput, match=message):
