@@ -8,6 +8,7 @@ import threading
 import pytest
 
 import tmesh
+from tests.ether import Ether, missing
 from tests.waiting import PATIENCE, wait_until
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections import SectionAgent
@@ -19,7 +20,6 @@ from tmesh.node.network.multicast import PORT
 from tmesh.node.network.transport import Messenger
 from tmesh.simulation.network import GilbertElliott
 from tmesh.support.errors import InvalidInput, LinkError
-from tmesh_lab.experiments.ether import Ether, missing
 
 REASON = missing() or ("" if socket.has_ipv6 else "this machine lacks IPv6")
 needs_namespaces = pytest.mark.skipif(bool(REASON), reason=REASON)

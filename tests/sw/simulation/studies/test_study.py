@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from tests import ether
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.formats.tidy import load_runs
@@ -17,7 +18,6 @@ from tmesh.simulation.campaigns import Store, spawn_seeds
 from tmesh.simulation.network import GilbertElliott
 from tmesh.simulation.studies.study import Runs, Study
 from tmesh.simulation.swarm import run
-from tmesh_lab.experiments import ether
 
 STUDY = """
 scenario = "base.toml"

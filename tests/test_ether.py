@@ -10,9 +10,9 @@ import time
 import numpy as np
 import pytest
 
+from tests.ether import Ether, missing
 from tests.waiting import PATIENCE, wait_until
 from tmesh.simulation.network import GilbertElliott
-from tmesh_lab.experiments.ether import Ether, missing
 
 pytestmark = pytest.mark.skipif(bool(missing()), reason=missing())
 
