@@ -20,15 +20,15 @@ from tmesh.simulation.swarm.trials import Trial
 class DepthTrial(Trial):
     unit, lies = "m", ["deep"]
 
-    def _generate(self):
+    def draw_evidence(self):
         self.truth = 4.0
-        return [Depth(4.25)] * self._scene.scenario.agents
+        return [Depth(4.25)] * self.scene.scenario.agents
 
-    def _falsify(self, evidence, agent):
+    def falsify_evidence(self, evidence, agent):
         return Depth(90)
 
     def measure_errors(self, value, frames):
-        return np.full(len(self._scene.honest), abs(value.result[0] - self.truth))
+        return np.full(len(self.scene.honest), abs(value.result[0] - self.truth))
 """
 
 NODE = """

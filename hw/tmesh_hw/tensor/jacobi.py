@@ -30,8 +30,8 @@ class TensorJacobi(wiring.Component):
     """Computes the eigenvalues and eigenvectors of Hermitian matrices, like ``numpy.linalg.eigh``.
 
     Phase shifts and plane rotations first make a matrix real and tridiagonal (Givens 1954). Ten or
-    eleven Jacobi steps then diagonalise it, each with two rotations. CORDIC finds and applies all
-    angles, so the solver has no multiplier. `tmesh.core.tensor.golden.real_jacobi` has the
+    eleven Jacobi iterations then diagonalise it, each with two rotations. CORDIC finds and applies
+    all angles, so the solver has no multiplier. `tmesh.core.tensor.golden.real_jacobi` has the
     algorithm, and the microcode is recorded from that very function.
 
     Matrices go to the `JacobiLane`s in turn. One sequencer drives all lanes, and each lane's CORDIC

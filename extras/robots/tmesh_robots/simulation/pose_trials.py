@@ -46,7 +46,7 @@ class _PoseTrial(Trial):
             checks.choice(f"measures: an entry for a {question.kind}", extra, cls.measures)
 
     def score_value(self, value: Value) -> dict[str, Any]:
-        honest = self._scene.honest
+        honest = self.scene.honest
         return {"placed": len(select_placed(value.result, honest)) / len(honest)}
 
 
@@ -71,25 +71,25 @@ class MapTrial(_PoseTrial):
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         site: Site = self.truth
-        return site.measure_errors(select_placed(value.result, self._scene.honest))
+        return site.measure_errors(select_placed(value.result, self.scene.honest))
 
     def accepts(self, errors: FloatArray) -> bool:
         # An agent at the swarm's edge may see too little to be placed, which is no error.
-        places_most = 2 * len(errors) > len(self._scene.honest)
+        places_most = 2 * len(errors) > len(self.scene.honest)
         return places_most and bool(errors.max() <= self.TOLERANCE_METRES)
 
     def measure_again(self, now: float) -> None:
         if self.truth is not None:
-            if (places := self._scene.mesh.positions) is not None:
+            if (places := self.scene.mesh.positions) is not None:
                 self.truth = self.truth.move(places)
             self.measured = self._sight()
 
-    def _generate(self) -> list[Any]:
-        self.truth = Site.draw(self._scene.positions, self._scene.bodies.inv(), self._rng)
+    def draw_evidence(self) -> list[Any]:
+        self.truth = Site.draw(self.scene.positions, self.scene.bodies.inv(), self.rng)
         return self._sight()
 
     def _sight(self) -> list[Any]:
-        scene, question, rng = self._scene, self.question, self._rng
+        scene, question, rng = self.scene, self.question, self.rng
         sensor, confusion = SENSORS[question.sensor], question.wrong_identities
         extras = [extra for extra in question.measures if extra != "height"]
         surveyor = Surveyor(self.truth, sensor, wrong_identities=confusion, measures=extras)
@@ -100,8 +100,8 @@ class MapTrial(_PoseTrial):
                 reports[liar] = surveyor.sight_falsely(liar, lie, liars, rng)
         return reports
 
-    def _falsify(self, evidence: Sightings, agent: int) -> Evidence:
-        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
+    def falsify_evidence(self, evidence: Sightings, agent: int) -> Evidence:
+        if self.truth is not None and self.scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         seen: dict[Any, Any] = {}
         for key, sighting in evidence.seen.items():
@@ -137,7 +137,7 @@ class TrailTrial(_PoseTrial):
     def score_value(self, value: Value) -> dict[str, Any]:
         scores = super().score_value(value)
         if value.answer is not None and self.question.has_flight:
-            honest = np.isin(range(self._scene.scenario.agents), self._scene.honest)
+            honest = np.isin(range(self.scene.scenario.agents), self.scene.honest)
             levels = compare_levels(value.answer, self.truth.truth[:, -1], honest)
             scores["protection"] = score_levels(*levels)
         return scores
@@ -148,26 +148,26 @@ class TrailTrial(_PoseTrial):
         corrections, odometry = value.result.corrections, flight.odometry[:, -1, :3].copy()
         times, now = value.result.times, flight.times[-1]
         reset = {agent for agent, time in flight.reboots if times.get(agent, now) < time <= now}
-        placed = [agent for agent in self._scene.honest if agent in corrections.keys() - reset]
+        placed = [agent for agent in self.scene.honest if agent in corrections.keys() - reset]
         places = {agent: corrections[agent].apply(odometry[agent]) for agent in placed}
         # A lone place would fit any truth.
         return measure_misses(places if len(places) > 1 else {}, flight.truth[:, -1])
 
     def accepts(self, errors: FloatArray) -> bool:
-        return 2 * len(errors) > len(self._scene.honest) and bool(errors.max() <= OFF_METRES)
+        return 2 * len(errors) > len(self.scene.honest) and bool(errors.max() <= OFF_METRES)
 
     def measure_again(self, now: float) -> None:
         if self.truth is not None and int(now) != self.truth.times[0]:
             self.measured = self._record(int(now))
 
     def open_logbook(self) -> Logbook | None:
-        return Logbook(self.flight, self._scene.honest) if self.question.has_flight else None
+        return Logbook(self.flight, self.scene.honest) if self.question.has_flight else None
 
-    def _generate(self) -> list[Any]:
-        scene, scenario, question = self._scene, self._scene.scenario, self.question
+    def draw_evidence(self) -> list[Any]:
+        scene, scenario, question = self.scene, self.scene.scenario, self.question
         seconds = FREE_SECONDS + (math.ceil(scenario.seconds) if scenario.hertz else 0)
         check_size("trail: agents² × seconds of flight", scenario.agents**2 * seconds, MAX_RANGES)
-        seed = int(self._rng.integers(1 << 63))
+        seed = int(self.rng.integers(1 << 63))
         flight = draw_flight(
             scenario.agents,
             seed,
@@ -192,7 +192,7 @@ class TrailTrial(_PoseTrial):
         self.flight, self._replay = flight, enumerate(flight.replay())
         return self._record(0)
 
-    def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
+    def parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
         """Return the trails as they are at the end of a log."""
         log = read_trails(path, options)
         [trails] = log.replay(log.list_ticks())
@@ -202,9 +202,9 @@ class TrailTrial(_PoseTrial):
         self.truth = self.flight.cut(start, start + FREE_SECONDS)
         return next(trails for now, trails in self._replay if now == FIRST_KEYFRAME + start)
 
-    def _falsify(self, evidence: Trail, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Trail, agent: int) -> Evidence:
         if self.truth is not None and self.truth.times[-1] < self._lie_start:
             return evidence
-        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
+        if self.truth is not None and self.scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         return halve_odometry(evidence.to_report())

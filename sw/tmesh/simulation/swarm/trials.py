@@ -74,8 +74,8 @@ class Trial(abc.ABC):
     """The true answer and all agents' evidence for one question of a simulated run.
 
     `truth` is the true answer, or None if the evidence comes from a file. `measured` lists each
-    agent's evidence, with None for an agent that has none. Raises `InvalidInput` for a file that
-    does not fit the scenario.
+    agent's evidence, with None for an agent that has none. A subclass draws from `rng`, and finds
+    the agents in `scene`. Raises `InvalidInput` for a file that does not fit the scenario.
     """
 
     #: The unit of an error.
@@ -84,7 +84,7 @@ class Trial(abc.ABC):
     lies: ClassVar[Collection[str]] = ()
 
     def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
-        self.question, self._scene, self._rng = question, scene, rng
+        self.question, self.scene, self.rng = question, scene, rng
         self.truth: Any = None
         self.table = self._read_table(question.file) if question.file else self._generate_table()
         self.measured: list[Any] = list(self.table.evidence)
@@ -110,7 +110,9 @@ class Trial(abc.ABC):
         attitudes are stated in the agent's own frame.
         """
         evidence = self.measured[agent]
-        return self._falsify(evidence, agent) if false and evidence is not None else evidence
+        return (
+            self.falsify_evidence(evidence, agent) if false and evidence is not None else evidence
+        )
 
     def measure_again(self, now: float) -> None:  # noqa: B027
         """Renew the truth and the evidence for the simulated time `now`, if the agents move."""
@@ -133,30 +135,36 @@ class Trial(abc.ABC):
         `errors` holds their distances from the truth. Returns False if it has fewer entries than
         there are honest agents.
         """
-        return len(errors) == len(self._scene.honest) and bool(errors.max() <= self._tolerance)
+        return len(errors) == len(self.scene.honest) and bool(errors.max() <= self.tolerance)
 
     @property
-    def _tolerance(self) -> float:
+    def tolerance(self) -> float:
+        """The largest error of a correct result, in the trial's `unit`."""
         return self.question.tolerance_degrees
 
     @abc.abstractmethod
-    def _generate(self) -> list[Any]:
+    def draw_evidence(self) -> list[Any]:
         """Draw a random ground truth into `truth`, and return each agent's measurement of it."""
 
     @abc.abstractmethod
-    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Any, agent: int) -> Evidence:
         """Return the lie that a Byzantine agent reports in place of its measurement, `evidence`.
 
         All liars distort their measurements in the same direction, so that their lies add up.
         """
 
+    def parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
+        """Read all agents' evidence from the question's file."""
+        [table] = read_questions(path, options)
+        return table
+
     def _generate_table(self) -> EvidenceTable:
-        names = [str(agent) for agent in range(self._scene.scenario.agents)]
+        names = [str(agent) for agent in range(self.scene.scenario.agents)]
         kind, titles = self.question.kind, ("x", "y", "z")
-        return EvidenceTable(kind, names, self._generate(), titles, group={}, line=0, notes=())
+        return EvidenceTable(kind, names, self.draw_evidence(), titles, group={}, line=0, notes=())
 
     def _read_table(self, file: str) -> EvidenceTable:
-        question, agents = self.question, self._scene.scenario.agents
+        question, agents = self.question, self.scene.scenario.agents
         options = ReadOptions(
             kind=question.kind,
             tolerance_degrees=question.tolerance_degrees,
@@ -168,13 +176,9 @@ class Trial(abc.ABC):
             ignore=question.ignore,
             titles=question.titles,
         )
-        table = self._parse_file(Path(file), options)
+        table = self.parse_file(Path(file), options)
         if (count := len(table.evidence)) != agents:
             raise InvalidInput(f"{file}: it has {count} agents, not {agents}: set agents = {count}")
-        return table
-
-    def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
-        [table] = read_questions(path, options)
         return table
 
 
@@ -188,21 +192,21 @@ class ChoiceTrial(Trial):
     unit = ""
 
     @property
-    def _tolerance(self) -> float:
+    def tolerance(self) -> float:
         return 0.0
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        return np.full(len(self._scene.honest), float(value.result != self.truth))
+        return np.full(len(self.scene.honest), float(value.result != self.truth))
 
-    def _generate(self) -> list[Any]:
-        beliefs = self._scene.draw_beliefs(self._rng)
+    def draw_evidence(self) -> list[Any]:
+        beliefs = self.scene.draw_beliefs(self.rng)
         self.measured = [{str(label): p for label, p in enumerate(row)} for row in beliefs.tolist()]
         self.truth = self._rank_labels()[0]
         return self.measured
 
-    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Any, agent: int) -> Evidence:
         rival = [*self._rank_labels()[1:], "another"][0]
-        if self.truth is None or not self._scene.colluders[agent].lies:
+        if self.truth is None or not self.scene.colluders[agent].lies:
             return rival
         # A false witness keeps its confidence, as the liars of the other protocols do.
         favourite = find_favourite(evidence)
@@ -210,7 +214,7 @@ class ChoiceTrial(Trial):
 
     def _rank_labels(self) -> list[str]:
         """List the labels by the number of honest agents that favour them, highest first."""
-        stated = [self.measured[agent] for agent in self._scene.honest if self.measured[agent]]
+        stated = [self.measured[agent] for agent in self.scene.honest if self.measured[agent]]
         counts = Counter({label: 0 for weights in stated for label in get_weights(weights)})
         counts.update(map(find_favourite, stated))
         return [label for label, _ in counts.most_common()]
@@ -225,19 +229,19 @@ class TransactionTrial(Trial):
     unit = ""
 
     @property
-    def _tolerance(self) -> float:
+    def tolerance(self) -> float:
         return 0.0
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        return np.full(len(self._scene.honest), float(value.result.verdict != self.truth))
+        return np.full(len(self.scene.honest), float(value.result.verdict != self.truth))
 
-    def _generate(self) -> list[Any]:
-        beliefs = self._scene.draw_commit_beliefs(self._rng)
-        lead = np.sign(beliefs[self._scene.honest] - 0.5).sum()
+    def draw_evidence(self) -> list[Any]:
+        beliefs = self.scene.draw_commit_beliefs(self.rng)
+        lead = np.sign(beliefs[self.scene.honest] - 0.5).sum()
         self.truth = {1: "commit", 0: "undecided", -1: "abort"}[np.sign(lead)]
         return [Transaction("land at pad 3", belief) for belief in beliefs.tolist()]
 
-    def _falsify(self, evidence: Transaction, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Transaction, agent: int) -> Evidence:
         return Transaction(evidence.name, 0.0 if self.truth == "commit" else 1.0)
 
 
@@ -247,24 +251,24 @@ class PointTrial(Trial):
     unit = "units"
 
     @property
-    def _tolerance(self) -> float:
+    def tolerance(self) -> float:
         """The largest distance from the true point at which the swarm's result counts as correct.
 
         It is the distance to the farthest corner of the bounding box of the honest measurements.
         """
-        reports = np.array([self.measured[agent].coordinates for agent in self._scene.honest])
+        reports = np.array([self.measured[agent].coordinates for agent in self.scene.honest])
         return float(np.linalg.norm(np.abs(reports - self.truth).max(axis=0)))
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        return np.full(len(self._scene.honest), np.linalg.norm(value.result - self.truth))
+        return np.full(len(self.scene.honest), np.linalg.norm(value.result - self.truth))
 
-    def _generate(self) -> list[Any]:
-        self.truth = self._rng.uniform(0, 100, 3)
-        shape, per_axis = (self._scene.scenario.agents, 3), self.question.noise / math.sqrt(3)
+    def draw_evidence(self) -> list[Any]:
+        self.truth = self.rng.uniform(0, 100, 3)
+        shape, per_axis = (self.scene.scenario.agents, 3), self.question.noise / math.sqrt(3)
         # A median keeps all digits of a report, so the sensor has a resolution.
-        return [Point(row) for row in self._rng.normal(self.truth, per_axis, shape).round(4)]
+        return [Point(row) for row in self.rng.normal(self.truth, per_axis, shape).round(4)]
 
-    def _falsify(self, evidence: Point, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Point, agent: int) -> Evidence:
         shift = self.question.lie / math.sqrt(len(evidence.coordinates))
         return Point(np.add(evidence.coordinates, round(shift, 4)))
 
@@ -283,17 +287,17 @@ class _FramedTrial(Trial):
         if agent not in (frames.result or {}):
             return None
         if self.truth is not None:  # a file has its evidence in the agents' frames already
-            evidence = self._turn(evidence, self._scene.bodies[agent])
+            evidence = self._turn(evidence, self.scene.bodies[agent])
         return dataclasses.replace(evidence, frames=frames)
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        honest, bodies = self._scene.honest, self._scene.bodies
+        honest, bodies = self.scene.honest, self.scene.bodies
         if frames is None:
             return np.full(len(honest), self._measure_angle(value.result, Rotation.identity()))
         framed = [agent for agent in honest if agent in frames.result]
         return np.array([self._measure_angle(value.in_frame(frames, a), bodies[a]) for a in framed])
 
-    def _falsify(self, evidence: Any, agent: int) -> Evidence:
+    def falsify_evidence(self, evidence: Any, agent: int) -> Evidence:
         return self._turn(evidence, _turn_about_z(self.question.lie))
 
     @abc.abstractmethod
@@ -310,11 +314,11 @@ class _FramedTrial(Trial):
 class DirectionTrial(_FramedTrial):
     """Simulated measurements of a direction: the horizontal bearing of a distant target."""
 
-    def _generate(self) -> list[Any]:
-        self.truth = _turn_about_z(self._rng.uniform(0, 360)).apply([1, 0, 0])
+    def draw_evidence(self) -> list[Any]:
+        self.truth = _turn_about_z(self.rng.uniform(0, 360)).apply([1, 0, 0])
         # A turn about the direction itself moves nothing, so two of three axes carry the noise.
         degrees = self.question.noise * math.sqrt(3 / 2)
-        noise = draw_noise(self._scene.scenario.agents, degrees, self._rng)
+        noise = draw_noise(self.scene.scenario.agents, degrees, self.rng)
         return [Direction(row, self.question.tolerance_degrees) for row in noise.apply(self.truth)]
 
     def _turn(self, evidence: Direction, rotation: Rotation) -> Evidence:
@@ -327,9 +331,9 @@ class DirectionTrial(_FramedTrial):
 class AttitudeTrial(_FramedTrial):
     """Simulated measurements of an attitude, whose true value is a uniformly random rotation."""
 
-    def _generate(self) -> list[Any]:
-        self.truth = Rotation.random(rng=self._rng)
-        noise = draw_noise(self._scene.scenario.agents, self.question.noise, self._rng)
+    def draw_evidence(self) -> list[Any]:
+        self.truth = Rotation.random(rng=self.rng)
+        noise = draw_noise(self.scene.scenario.agents, self.question.noise, self.rng)
         return [Attitude(turn, self.question.tolerance_degrees) for turn in noise * self.truth]
 
     def _turn(self, evidence: Attitude, rotation: Rotation) -> Evidence:
@@ -348,22 +352,22 @@ class FramesTrial(Trial):
     lies = LINK_LIES
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        return frame_errors(value.result, self.truth, self._scene.honest)
+        return frame_errors(value.result, self.truth, self.scene.honest)
 
-    def _generate(self) -> list[Any]:
-        scene, question = self._scene, self.question
+    def draw_evidence(self) -> list[Any]:
+        scene, question = self.scene, self.question
         self.truth = scene.bodies
-        links = measure_links(self.truth, scene.mesh.neighbours, question.noise, self._rng)
+        links = measure_links(self.truth, scene.mesh.neighbours, question.noise, self.rng)
         for name, tell_lie in LINK_LIES.items():
             if liars := [
                 agent for agent, kind in scene.colluders.items() if kind.joint_lie == name
             ]:
-                tell_lie(links, self.truth, scene.positions, liars, self._rng)
+                tell_lie(links, self.truth, scene.positions, liars, self.rng)
         options = question.tolerance_degrees, question.one_sided
         return [Frames(stated, *options) if stated else None for stated in links]
 
-    def _falsify(self, evidence: Frames, agent: int) -> Evidence:
-        if self.truth is not None and self._scene.colluders[agent].joint_lie in self.lies:
+    def falsify_evidence(self, evidence: Frames, agent: int) -> Evidence:
+        if self.truth is not None and self.scene.colluders[agent].joint_lie in self.lies:
             return evidence  # it holds the colluders' joint lie already
         turn = _turn_about_z(self.question.lie)
         links = {neighbour: turn * link for neighbour, link in evidence.links.items()}
