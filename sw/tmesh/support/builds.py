@@ -6,7 +6,7 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
-from tmesh.support.errors import ToolError
+from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder, named, replacing
 from tmesh.support.locks import hold_lock
 
@@ -51,5 +51,7 @@ def _build(target: Path, make: Callable[[Path], Path]) -> None:
         except ToolError:
             cleanup.pop_all()
             raise
+        except FileNotFoundError as error:  # an input is missing, and not the product
+            raise FileError.of(error, error.filename or target) from None
         with replacing(target) as new:
             product.rename(new)

@@ -76,6 +76,12 @@ def test_an_interrupted_build_leaves_nothing(tmp_path, error, reported):
     assert list_entries(tmp_path) == []
 
 
+def test_a_missing_input_is_named(tmp_path):
+    source = tmp_path / "core.v"
+    with pytest.raises(FileError, match=r"core\.v: No such file"):
+        cached_build("core.so", 1, lambda folder: source.copy_into(folder), tmp_path / "cache")
+
+
 def test_the_files_of_a_failed_tool_stay_until_the_next_build(tmp_path):
     def make(folder):
         raise ToolError(str(make_file(folder)))
