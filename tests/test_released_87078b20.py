@@ -7,9 +7,9 @@ import asyncio
 import contextlib
 import json
 import shlex
-import sqlite3
 from collections import Counter
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -276,22 +276,19 @@ def test_a_migrated_history_starts_at_the_first_block(swarm, name, release):
     assert not any(totals.values())
 
 
-def test_a_migration_that_is_cut_off_leaves_the_old_file(release, monkeypatch):
-    (path,) = Path("plain/1").glob("*.ledger")
-    monkeypatch.setattr(LedgerFile, "add_history", lambda *_: 1 / 0)
+@pytest.mark.parametrize("step", ["add_spares", "add_history"])
+def test_a_migration_that_is_cut_off_loses_nothing(release, step):
+    """The first step copies the blocks into a new file, and the second derives their rows."""
+    move_to_free_ports("plain")
 
-    def dump_file():
-        with contextlib.closing(sqlite3.connect(path)) as file:
-            return [*file.execute("PRAGMA user_version"), *file.iterdump()]
+    async def work():
+        async with run_nodes([Path("plain/1")]) as (node,):
+            return await describe_node(node, EXPECTED["plain"]["calls"])
 
-    async def start_node():
-        async with run_nodes([path.parent]):
-            pass
-
-    before = dump_file()
-    with pytest.raises(ZeroDivisionError):
-        run_patiently(start_node())
-    assert dump_file() == before
+    crash = mock.patch.object(LedgerFile, step, side_effect=ZeroDivisionError)
+    with crash, pytest.raises(ZeroDivisionError):
+        run_patiently(work())
+    assert to_plain(run_patiently(work())) == EXPECTED["plain"]["alone"]["1"]
 
 
 def test_a_node_serves_the_released_metrics(release):
