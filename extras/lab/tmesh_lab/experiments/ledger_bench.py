@@ -73,7 +73,7 @@ class LedgerBench:
             shutil.copytree(self._originals[checkout, blocks], place, dirs_exist_ok=True)
             os.sync()  # Linux counts no write to a page that the copy has left dirty
             # The copy lies in the cache in pages of up to 2 MB, and any write would count as one.
-            for path in Path(place).glob("*/*.ledger"):
+            for path in Path(place).glob("*/*.ledger") if hasattr(os, "posix_fadvise") else ():
                 with path.open("rb") as file:
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             yield [Path(place, str(node)) for node in range(NODES)]
