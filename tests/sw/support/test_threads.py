@@ -1,5 +1,6 @@
 """Jobs are spread over threads that end with the call."""
 
+import contextlib
 import os
 import threading
 import time
@@ -72,3 +73,25 @@ def test_a_bad_setting_is_named(monkeypatch, setting):
     monkeypatch.setenv("TMESH_THREADS", setting)
     with pytest.raises(InvalidInput, match=f"^TMESH_THREADS must .* not '{setting}'$"):
         count_threads()
+
+
+def test_no_job_runs_twice_although_an_iterator_is_not_atomic():
+    """Without the GIL, no iterator is. This one lets a second thread read the same place."""
+    both_read = threading.Barrier(2, timeout=0.05)
+
+    class Jobs(list):
+        def __iter__(self):
+            self.place = 0
+            return self
+
+        def __next__(self):
+            if (place := self.place) == len(self):
+                raise StopIteration
+            with contextlib.suppress(threading.BrokenBarrierError):
+                both_read.wait()
+            self.place = place + 1
+            return self[place]
+
+    done = []
+    spread_jobs(done.append, Jobs(range(6)), 2)
+    assert sorted(done) == [0, 1, 2, 3, 4, 5]
