@@ -26,8 +26,8 @@ from tmesh import Drift, Transaction, density, open_core, plan_interference
 from tmesh.core.devices import TensorEngine
 from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import DATAPATH
-from tmesh.core.tensor.operands import integers
+from tmesh.core.tensor.operands.matrices import integers
+from tmesh.core.tensor.twin.unit import DATAPATH
 from tmesh.fusion import collapse, encode_evidence
 from tmesh_robots.relax.golden.relax import relax as golden_relax
 from tmesh_robots.relax.tuned.relax import relax as tuned_relax

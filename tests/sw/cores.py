@@ -8,7 +8,7 @@ from tmesh.core.config import DEFAULT_ENGINE, core_config
 from tmesh.core.devices import attach_core
 from tmesh.core.devices.precompile import ModelledConnection
 from tmesh.core.tensor.golden.instructions import Sweep
-from tmesh.core.tensor.host import TunedTensor
+from tmesh.core.tensor.twin.unit import TwinUnit
 
 
 def open_named(name, config=DEFAULT_ENGINE):
@@ -27,7 +27,7 @@ class IdleCore(tmesh.TensorEngine):
     """A `model` whose sweeps apply the identity instead of a partial swap."""
 
     def __init__(self, config=DEFAULT_ENGINE):
-        super().__init__(TunedTensor(core_config(config)))
+        super().__init__(TwinUnit(core_config(config)))
 
     def run_sweeps(self, states, links, couplings):
         return super().run_sweeps(states, links, _idle(couplings))

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from tmesh.core.config import DEFAULT_ENGINE, CoreConfig, core_config
-from tmesh.core.tensor.results import CapacityExceeded
+from tmesh.core.tensor.operands.results import CapacityExceeded
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.kind import Kind
 from tmesh.support.errors import InvalidInput, NotSupported

@@ -3,9 +3,9 @@
 Every public call that takes numbers or arrays uses these, so all accept and refuse the same values.
 NumPy's scalars are accepted wherever Python's are. A value that conversion would change is refused:
 strings, dates and other non-numbers, booleans as numbers, floats as indices, complex numbers as
-reals, and ragged lists. So are subclasses of `numpy.ndarray` other than `numpy.memmap`. Conversion
-would drop their extra meaning, such as a mask, a physical unit, or `*` as the matrix product.
-QuTiP's ``Qobj`` counts as its matrix.
+reals, and ragged lists. So are subclasses of `numpy.ndarray` other than `numpy.memmap` and
+`PlainArray`. Conversion would drop their extra meaning, such as a mask, a physical unit, or `*` as
+the matrix product. QuTiP's ``Qobj`` counts as its matrix.
 
 Each check raises `InvalidInput`, and uses `name` for the argument in its message.
 """
@@ -36,6 +36,10 @@ _SEQUENCES = (list, tuple, range, str, bytes)
 
 #: The most axes of an array of NumPy.
 MOST_AXES = 64
+
+
+class PlainArray(np.ndarray[Any, Any]):
+    """The base of array classes that every check may read as the numbers that they show."""
 
 
 def integer(name: str, value: object, least: int | None = None, most: int | None = None) -> int:
@@ -333,7 +337,7 @@ def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) ->
         for entry in level:
             if type(entry) is not one:
                 continue
-            if one not in _PLAIN:
+            if one not in _PLAIN and not issubclass(one, PlainArray):
                 what = f"{one.__name__} {entry.dtype} {entry.shape}"
                 remedy = ": pass np.asarray of it" if issubclass(one, np.matrix) else ""
                 raise InvalidInput(f"{name} must be a plain array, not {what}{remedy}")

@@ -12,7 +12,7 @@ from tests.sw.fusion.vectors import EVIDENCE, PATH
 from tmesh import Frames, TensorEngine, fuse, open_core
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.calls.golden_unit import GoldenUnit
 from tmesh.fusion import Value, collapse, encode_evidence
 
 #: The first bytes of the digests that release 0.13.0 gives. Swarms rely on these bits.
@@ -59,7 +59,7 @@ def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
 def test_operations_are_the_commands_that_reach_the_core() -> None:
     commands = Counter()
 
-    class RecordingUnit(GoldenTensor):
+    class RecordingUnit(GoldenUnit):
         def execute(self, opcode, u, x):
             commands[opcode] += len(x)
             return super().execute(opcode, u, x)

@@ -11,7 +11,7 @@ from scipy.stats import unitary_group
 
 from tmesh.core.devices import TensorEngine
 from tmesh.core.tensor.golden.reference import partial_swap
-from tmesh.core.tensor.joint.gates import plan_interference
+from tmesh.core.tensor.operands.gates import plan_interference
 from tmesh_lab.experiments import call_peers as peers
 from tmesh_lab.experiments import joint_peers
 from tmesh_lab.experiments.engine_peers import PlannedPeer, sum_entropy

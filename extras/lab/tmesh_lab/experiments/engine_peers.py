@@ -15,8 +15,8 @@ import numpy as np
 from tmesh.core.compiler.helpers import copy_aligned
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import bloch, density
+from tmesh.core.tensor.calls.pairs import split_levels
 from tmesh.core.tensor.golden.reference import dagger
-from tmesh.core.tensor.pairs import split_levels
 from tmesh_lab.experiments.matrix_peers import evolve_by_planes, kron_by_broadcasting
 from tmesh_lab.experiments.peers import compile_c
 

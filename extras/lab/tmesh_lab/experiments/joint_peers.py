@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import copy_aligned
 from tmesh.core.numeric import ComplexArray
-from tmesh.core.tensor.joint.states import count_qubits
+from tmesh.core.tensor.operands.joint_states import count_qubits
 from tmesh_lab.experiments.engine_peers import PAULIS, PlannedPeer
 from tmesh_lab.experiments.peers import compile_c
 

@@ -50,7 +50,7 @@ _BIAS = 1.5 * 2.0**52
 
 _ARITHMETIC = {np.add: "fadd", np.subtract: "fsub", np.multiply: "fmul", np.divide: "fdiv"}
 _LOGIC = {np.bitwise_and: "and_", np.bitwise_or: "or_", np.invert: "not_"}
-_FUNCTIONS = {np.rint: "rint", np.floor: "floor", np.absolute: "fabs", np.sqrt: "sqrt"}
+_FUNCTIONS = {np.absolute: "fabs"} | {f: f.__name__ for f in (np.rint, np.floor, np.sqrt, np.log)}
 _ORDERS = {np.less: "<", np.less_equal: "<=", np.greater: ">", np.greater_equal: ">="}
 _CHOICES = {np.minimum: "<", np.maximum: ">"}
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from tmesh.core.isa.commands import Command
     from tmesh.core.isa.packets import Status
     from tmesh.core.numeric import IntArray
-    from tmesh.core.tensor.chip import ChipDriver
+    from tmesh.core.tensor.calls.unit import ComputeUnit
     from tmesh_hw.engine.interface import UnitWiring
 
 
@@ -55,8 +55,8 @@ class UnitSet(abc.ABC):
         """Return the model that answers the commands whose bodies are records."""
 
     @abc.abstractmethod
-    def open_driver(self, client: "PacketClient") -> "ChipDriver":
-        """Return the driver that sends the calls of `TensorEngine` to such a chip."""
+    def open_driver(self, client: "PacketClient") -> "ComputeUnit":
+        """Return the unit that sends the calls of `TensorEngine` to such a chip."""
 
     @abc.abstractmethod
     def find_calls(self, core: "TensorEngine") -> Any:

@@ -1,12 +1,12 @@
 """The tensor unit as the host sees it: Kronecker product, MAC, partial trace and eigensolver.
 
-`commands` has its formats, `golden` its NumPy model, and `tuned` the same bits from compiled
-kernels. A call such as `TensorEngine.evolve_pairs` takes this way::
+Each part imports only those below it, and `tmesh.core.devices` lies above them all::
 
-    engine ─▶ matrices ─▶ driver ─▶ channel ─▶ client
-    shapes    rounding │  commands  packets    headers
-                       └─▶ host: the golden model or the tuned kernels, for `model`
-
-The single calls, such as `kron`, enter through `calls`. On `model`, `passes` takes a short cut for
-them. `shadow` has all calls in float64, for the check of their results.
+    exact      `States`, and each call in float64, for the check of results
+    chip       the unit of a real engine: commands, packets and memories
+    twin       the unit of `model`: compiled kernels
+    calls      the protocol of a unit, the golden unit, and the stages of each call
+    operands   reading, checking and rounding; results; prepared programs
+    golden     the bits, in plain NumPy
+    commands   the formats that host and gateware share
 """

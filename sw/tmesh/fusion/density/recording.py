@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray, quaternions
-from tmesh.core.tensor.packing import expand
+from tmesh.core.tensor.operands.packing import expand
 from tmesh.fusion import states
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cocycle import Cocycle

@@ -12,7 +12,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor.golden.reference import SWAP
-from tmesh.core.tensor.joint.gates import plan_interference
+from tmesh.core.tensor.operands.gates import plan_interference
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.transactions.groups import draw_groups, list_all_pairs
 

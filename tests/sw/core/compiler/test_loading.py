@@ -57,7 +57,7 @@ def test_a_short_call_uses_a_kernel_only_after_a_long_call_has_loaded_it(name, p
 def test_numpy_repeats_the_pairs_whose_careful_kernel_is_missing(plain_steps):
     model = open_model()
     u, states, pairs = draw_operands("evolve_pairs", COUNT)
-    model.evolve_pairs(u, states, pairs)
+    model.evolve_pairs(u, states, pairs, 10)  # too long for the pass of short sweeps
     loaded = set(loading.functions)
     work = u, density([[0, 0, 1]] * 2), [(0, 1)]
     outcome = attempt(model, "evolve_pairs", *work)

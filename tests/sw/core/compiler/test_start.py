@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from tmesh.core.compiler import emitting, loading
-from tmesh.core.tensor.tuned.compose import compose
+from tmesh.core.tensor.twin.compose import compose
 from tmesh.support import machine_code
 
 MATRIX_CALLS = """

@@ -115,7 +115,7 @@ def alternate_the_calls(core, u, states):
     while True:
         states = core.evolve_hyperedges([(u, (0, 1)), (u, (2, 1))], states, [(0, 1, 2)], 2)
         yield states
-        states = core.evolve_pairs(u, states.tolist(), [(2, 3)], 3)
+        states = core.evolve_pairs(u, list(states), [(2, 3)], 3)
         yield states
 
 
@@ -165,7 +165,12 @@ def draw_loop(seed):
     rng = np.random.default_rng(seed)
     u = draw_operator(rng, 10 ** rng.uniform(-3, -0.5), rng.random() < 0.5)
     states = np.array([draw_state(rng, 1) for _ in range(4)])
-    return lambda core: LOOPS[seed % len(LOOPS)](core, u, states.copy())
+    return lambda core: LOOPS[seed % len(LOOPS)](core, u, start_states(core, states))
+
+
+def start_states(core, states):
+    """Return a copy of `states` into which a loop on that core can assign its results."""
+    return np.array(states) if isinstance(core, Oracle) else tmesh.States(states)
 
 
 def measure_errors(start, calls):

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
 import tmesh
@@ -71,6 +71,10 @@ def exact() -> Iterator[list[TensorEngine]]:
         yield [one, other]
 
 
+def is_huge(x: Any) -> bool:
+    return x.dtype.kind in "fc" and bool(1e100 < abs(x.real).max() < np.inf)
+
+
 def refusal(
     device: TensorEngine, call: Callable[[TensorEngine, Any], object], value: object
 ) -> str:
@@ -98,6 +102,8 @@ def test_a_hostile_array_is_refused_by_name(exact: list[TensorEngine], data: st.
     number = data.draw(st.integers(0, len(CALLS) - 1))
     argument, good, kind, call = CALLS[number]
     value = data.draw(hostile.spoiled(kind, good))
+    if call.__code__.co_names[0] in ("eigh", "eigvalsh"):  # a huge entry is only another scale
+        assume(not (np.shape(good) == getattr(value, "shape", ()) and is_huge(value)))
     errors = {refusal(device, call, value) for device in exact}
     assert len(errors) == 1, "devices disagree"
     assert hostile.names(errors.pop(), argument)
@@ -238,10 +244,11 @@ def test_norms_at_the_edge_of_the_format(
 
 
 @pytest.mark.parametrize("x", [2 - 2.0**-24, 2 - LSB / 2, -2.0, -2 + 2.0**-30, 2 - 2.0**-17])
-def test_a_value_that_rounds_to_2_is_refused(exact: list[TensorEngine], x: float) -> None:
+def test_a_value_that_rounds_to_2_is_refused_or_scaled(exact: list[TensorEngine], x: float) -> None:
     for device in exact:
         with pytest.raises(tmesh.InvalidInput, match=r"x must have a spectral norm below 2, not 2"):
-            device.eigvalsh(np.diag([x, 0]))
+            device.conjugate(np.eye(4), np.diag([x, 0, 0, 0]))
+        np.testing.assert_allclose(device.eigvalsh(np.diag([x, 0])), sorted([0, x]), atol=2 * LSB)
         np.testing.assert_allclose(device.eigvalsh(np.diag([2 - LSB, 0])), [0, 2 - LSB], atol=LSB)
 
 

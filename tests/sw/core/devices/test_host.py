@@ -10,8 +10,8 @@ import pytest
 import tmesh
 from tests.sw.cores import open_modelled
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.tensor import norms
 from tmesh.core.tensor.golden.reference import dagger
+from tmesh.core.tensor.operands import norms
 
 
 def random_matrices(count, n):

@@ -19,9 +19,10 @@ from tests.sw.core.devices.long_runs import (
     measure_distance,
 )
 from tests.sw.core.devices.test_core import CALLS, HALVES, JOINT, SPECTRUM, A, B, U
+from tests.sw.core.devices.test_tuned import draw_hermitian
 from tmesh import InvalidInput, ToleranceExceeded
 from tmesh.core.devices import tolerance as check
-from tmesh.core.tensor.shadow.runs import Shadow
+from tmesh.core.tensor.exact import shadow
 
 CNOT = np.eye(4)[[0, 1, 3, 2]]
 SWAP = np.eye(4)[[0, 2, 1, 3]]
@@ -164,7 +165,7 @@ def test_by_default_a_wrong_run_raises_an_error_with_the_right_result(name, capl
             getattr(core, call)(*operands)
         assert core.purity(np.eye(2) / 2) == 0.5
     np.testing.assert_allclose(pickle.loads(pickle.dumps(caught.value)).result, exact, atol=1e-7)
-    assert "loop" not in str(caught.value)
+    assert "earlier" not in str(caught.value)
     assert not caplog.records
 
 
@@ -223,10 +224,23 @@ def test_single_calls_keep_the_bound_that_spares_them_the_check():
 
 
 def test_a_call_with_a_bound_and_new_operands_runs_no_shadow():
-    with tmesh.open_core() as core, mock.patch.object(Shadow, "run_call") as shadow:
-        for call, *operands in draw_single_calls(np.random.default_rng(0)):
-            getattr(core, call)(*operands)
-    assert not shadow.called
+    with (
+        tmesh.open_core() as core,
+        mock.patch.object(shadow, "plan_shadow", side_effect=AssertionError),
+        mock.patch.object(core.tolerance_check, "_shadow", None),
+    ):
+        results = [
+            getattr(core, call)(*x) for call, *x in draw_single_calls(np.random.default_rng(0))
+        ]
+    assert len(results) == 9
+
+
+@pytest.mark.parametrize("size", [2, 4])
+def test_an_engines_spectra_keep_the_bound_that_leaves_room_for_an_operands_error(size):
+    x = draw_hermitian(np.random.default_rng(size), 2000, size, 1.99)
+    values, vectors = tmesh.open_core(tolerance=None).eigh(x)
+    residuals = np.linalg.norm(x @ vectors - vectors * values[:, None], axis=1)
+    assert residuals.max() < check._ENGINE_SPECTRUM_BOUND * 2.0**-16
 
 
 def test_empty_batches_pass():
@@ -244,7 +258,7 @@ def test_the_chip_is_checked_too():
 
 
 def test_beside_a_chip_the_shadow_runs_while_the_chip_works():
-    both_run, run_steps = threading.Barrier(2, timeout=60), Shadow.evolve_pairs
+    both_run, run_steps = threading.Barrier(2, timeout=60), shadow._LongShadow.evolve_pairs
 
     def meet(function):
         return lambda *arguments: both_run.wait() * 0 or function(*arguments)
@@ -252,10 +266,10 @@ def test_beside_a_chip_the_shadow_runs_while_the_chip_works():
     with (
         tmesh.open_core("verilator") as chip,
         mock.patch.object(chip._unit, "run_pairs", meet(chip._unit.run_pairs)),
-        mock.patch.object(Shadow, "evolve_pairs", meet(run_steps)),
+        mock.patch.object(shadow._LongShadow, "evolve_pairs", meet(run_steps)),
     ):
-        spins = chip.evolve_pairs(swap(0.1), SPINS, [(0, 1)], 20)
-    np.testing.assert_allclose(spins, decay(0.1, 20), atol=1e-3)
+        spins = chip.evolve_pairs(swap(0.1), SPINS, [(0, 1)], 40)
+    np.testing.assert_allclose(spins, decay(0.1, 40), atol=1e-3)
 
 
 def test_a_chips_refusal_does_not_wait_for_an_endless_shadow():

@@ -12,8 +12,8 @@ from tmesh.core.config import DEFAULT_ENGINE, CoreConfig
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
-from tmesh.core.tensor import packing
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.operands import packing
 from tmesh.support.errors import InvalidInput, NotSupported
 
 FORMATS = range(8, 17)
@@ -144,7 +144,12 @@ def test_eigh_accepts_and_refuses_the_same_matrices_as_the_exact_checks(n):
     matrices = [*near_limit, *skewed, *spoiled, *draw_hermitian(rng, 20, n, 3.2)]
     outcomes = [attempt(open_model("ecpix5-map"), x) for x in matrices]
     assert outcomes == [attempt(open_golden("ecpix5-map"), x) for x in matrices]
-    assert 50 < sum(isinstance(outcome, str) for outcome in outcomes) < 200
+    is_refused = [isinstance(outcome, str) for outcome in outcomes]
+    assert 20 < sum(is_refused[150:250]) < 80
+    assert (
+        is_refused[:150] + is_refused[250:]
+        == [False] * 150 + [True, True, False, True] + [False] * 21
+    )
 
 
 def test_a_configuration_without_eigenvectors_refuses_eigh():

@@ -21,8 +21,8 @@ from tests.sw.modelled_board import ModelledBoard
 from tmesh import open_core
 from tmesh.core.compiler import tracing
 from tmesh.core.isa.commands import Command
-from tmesh.core.tensor.channel import TensorChannel, cut_packets
-from tmesh.core.tensor.tuned import programs
+from tmesh.core.tensor.chip.channel import TensorChannel, cut_packets
+from tmesh.core.tensor.twin import programs
 from tmesh.support import threads
 
 
@@ -56,8 +56,8 @@ def test_threads_that_share_a_batch_give_the_golden_bits(monkeypatch):
     for name, *operands in [
         ("eigh", draw_states(rng, 301, 4)),
         ("evolve", u, a, a),
-        ("evolve_pairs", u, a, pairs, 2),
-        ("evolve_pairs", u, [np.diag([1, 0])] * 301, pairs, 2),
+        ("evolve_pairs", u, a, pairs, 4),
+        ("evolve_pairs", u, [np.diag([1, 0])] * 301, pairs, 4),
         ("run_sweeps", *draw_sweeps(rng, 301, pairs, 3)),
     ]:
         with mock.patch.object(threads, "spread_jobs", wraps=threads.spread_jobs) as spread:

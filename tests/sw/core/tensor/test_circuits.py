@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from tests.sw.cores import open_named
-from tests.sw.float_core import FloatMatrices
+from tests.sw.float_core import FloatCalls
 from tmesh import InvalidInput, open_core
 
 from .test_pairs import CNOT, draw_gates
@@ -49,7 +49,7 @@ def test_states_after_300_gates_are_accepted_and_right(device, circuit):
         joint, kets = device.conjugate(gates, joint), gates @ kets
     with count_slow_rows() as rows:
         entropies, purities = use_in_every_call(device, joint)
-    assert isinstance(device._matrices, FloatMatrices) or rows["checked"] < 5
+    assert isinstance(device._stages, FloatCalls) or rows["checked"] < 5
     schmidt = np.linalg.svd(kets.reshape(-1, 2, 2), compute_uv=False)
     assert entropies.max() < 0.015
     assert purities == pytest.approx(np.sum(schmidt**4, axis=1), abs=0.01)

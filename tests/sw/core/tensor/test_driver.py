@@ -18,11 +18,12 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.devices.software import open_golden
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.tensor import channel, packing, sweeper
+from tmesh.core.tensor.chip import channel, sweeper
 from tmesh.core.tensor.golden import operations, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.tuned import quads as tuned_quads
-from tmesh.core.tensor.tuned import triangles
+from tmesh.core.tensor.operands import packing
+from tmesh.core.tensor.twin import quads as tuned_quads
+from tmesh.core.tensor.twin import triangles
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.graphs.graph import Graph
 from tmesh_sim import operands

@@ -8,9 +8,6 @@ from scipy.stats import unitary_group
 
 import tmesh
 from tests.sw.float_core import open_float64
-from tmesh.core.tensor.golden.joint import Gates
-from tmesh.core.tensor.joint.layout import PassPlan
-from tmesh.core.tensor.tuned.pass_plans import plan_circuit
 
 X = np.eye(2)[::-1]
 
@@ -76,17 +73,6 @@ def test_the_dims_of_qiskit_start_with_the_right_factor(device):
     np.testing.assert_allclose(device.partial_trace(x, 0), states.partial_trace(x, [0]), atol=1e-4)
     with pytest.raises(ValueError, match="x has subsystems"):
         device.partial_trace(states.random_density_matrix((2, 4), seed=3), 0)
-
-
-@pytest.mark.parametrize("qubits", range(2, 7))
-def test_the_compiled_planner_gives_the_plain_plan(qubits):
-    rng = np.random.default_rng(qubits)
-    for count in 1, 2, 60:
-        pairs = [tuple(rng.permutation(qubits)[:2].tolist()) for _ in range(count)]
-        gates = Gates(rng.integers(99, size=(count, 4, 4, 2)), pairs, [])
-        plain = PassPlan(gates, qubits, range(qubits))
-        expected = plain.tabulate_runs(), plain.operators, np.argsort(plain.list_axes())
-        np.testing.assert_equal(tuple(plan_circuit(gates, qubits)), expected)
 
 
 @pytest.mark.parametrize("fault", [1e-7j, 1e-4j, 0.9, 3, np.nan, np.inf])

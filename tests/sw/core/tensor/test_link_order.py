@@ -5,8 +5,8 @@ import itertools
 import numpy as np
 import pytest
 
+from tmesh.core.tensor.chip.link_order import order_links, order_pairs
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.link_order import order_links, order_pairs
 from tmesh.fusion.graphs.graph import Graph
 
 #: Cycles until the engine has finished a link.

@@ -11,10 +11,10 @@ from tmesh import CoreConfig, InvalidInput, NotSupported, bloch, density
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.numeric import Q
 from tmesh.core.tensor.golden import algebra, fixed
-from tmesh.core.tensor.operands import integers
-from tmesh.core.tensor.packing import compress, expand
-from tmesh.core.tensor.tuned import pairs as tuned
-from tmesh.core.tensor.tuned import short_sweeps
+from tmesh.core.tensor.operands.matrices import integers
+from tmesh.core.tensor.operands.packing import compress, expand
+from tmesh.core.tensor.twin import pairs as tuned
+from tmesh.core.tensor.twin.call_plans import plan_call
 
 from .test_tuned_matrices import SWAP, draw_states, draw_unitaries, retarget
 
@@ -244,10 +244,14 @@ def test_a_short_sweep_in_one_kernel_gives_the_golden_bits_or_gives_up(seed):
     u, pairs = draw_unitaries(rng, *[count] * (seed % 2)), draw_pairs(rng, len(states), count)
     states[0], states[1] = UP, states[1] * 1.004
     work = u * rng.uniform(0.3, 1), states, pairs, seed % 3 + 1
-    assert (
-        short_sweeps.run_sweeps(*work, 16).tobytes() == open_golden().evolve_pairs(*work).tobytes()
-    )
+
+    def run_pass(*operands):
+        plan = plan_call("evolve_pairs", work[3:], [x.shape for x in operands], Q(2, 16))
+        evolved = np.empty_like(states)
+        return None if plan.kernel(*operands, evolved, plan.marks) else evolved
+
+    assert run_pass(*work[:3]).tobytes() == open_golden().evolve_pairs(*work).tobytes()
     for factor in np.nan, 1.01, 0.01:
-        assert short_sweeps.run_sweeps(u * factor, *work[1:], 16) is None
+        assert run_pass(u * factor, states, pairs) is None
     states[-1] *= 1.1
-    assert short_sweeps.run_sweeps(*work, 16) is None
+    assert run_pass(*work[:3]) is None

@@ -107,9 +107,10 @@ def test_each_operand_broadcasts_over_each_small_batch(name):
         compare_call(name, *{"kron": (a, b), "conjugate": (u, x), "evolve": (u, b, a)}[name])
 
 
-def test_a_refused_step_counts_its_saturations_once():
+def test_a_refused_step_counts_no_saturation():
     edge, u = np.diag([1.002, -0.002]), [np.eye(4), np.zeros((4, 4))]
     outcome = attempt(open_model(), "evolve", u, edge, edge)
     assert outcome == attempt(open_golden(), "evolve", u, edge, edge)
     assert isinstance(outcome[0], str)
-    assert outcome[1]
+    assert outcome[1] == 0
+    assert attempt(open_model(), "evolve", u[0], edge, edge)[1] == 1

@@ -17,7 +17,7 @@ from tmesh.core.devices.link import DatagramConnection
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor.golden import loop
 from tmesh.core.tensor.golden.instructions import LoopRequest, Purify, Read, Sweep, Weigh
-from tmesh.core.tensor.tuned import requests as tuned
+from tmesh.core.tensor.twin import requests as tuned
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard

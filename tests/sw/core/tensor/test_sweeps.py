@@ -6,7 +6,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh import InvalidInput, bloch, density, open_core
 from tmesh.core.tensor.golden import fixed, sweeps
-from tmesh.core.tensor.tuned.sweeps import run_sweeps
+from tmesh.core.tensor.twin.sweeps import run_sweeps
 
 
 def quantise(numbers: np.ndarray, f: int) -> np.ndarray:

@@ -15,8 +15,9 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.devices.precompile import ModelledConnection
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.tensor.golden import joint
-from tmesh.core.tensor.operands import integers
-from tmesh.core.tensor.tuned import circuits
+from tmesh.core.tensor.operands.gates import Circuit
+from tmesh.core.tensor.operands.matrices import integers
+from tmesh.core.tensor.twin import circuits
 
 SMALL = "ulx3s-25f-tensor"
 LARGE = "ecpix5-tensor"
@@ -74,7 +75,7 @@ def test_separate_pairs_join_through_an_identity():
 @pytest.mark.parametrize("k", [2, 3, 5])
 def test_the_size_of_a_batch_changes_no_bit(k, monkeypatch):
     for module in "circuits", "hyperedges":
-        monkeypatch.setattr(f"tmesh.core.tensor.tuned.{module}.TILES_PER_CALL", 100)
+        monkeypatch.setattr(f"tmesh.core.tensor.twin.{module}.TILES_PER_CALL", 100)
     rng = np.random.default_rng(k)
     gates = draw_gates(rng, k, 4)
     x = draw_states(rng, k, 1 + 4 ** (6 - k))
@@ -92,7 +93,7 @@ def test_the_kernel_clips_and_flags_like_the_golden_model():
         extremes = rng.choice([-(2**17), 2**17 - 1, 2**16, 2**16 + 31, 2**16 + 32], (1, 4, 4))
         states = np.where(rng.random((1, 4, 4)) < rng.random(), extremes, 1)
         expected, saturated = joint.apply_gates(gates, states)
-        result, flag = circuits.run_gates(gates, states)
+        result, flag = circuits.run_gates(Circuit(u[None], gates, is_plain=True), states)
         assert np.array_equal(result, expected)
         assert flag == saturated
         outcomes.add(flag)

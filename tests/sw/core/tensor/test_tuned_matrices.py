@@ -18,11 +18,12 @@ from tmesh.core.devices.precompile import open_staged
 from tmesh.core.devices.software import open_golden, open_model
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
-from tmesh.core.tensor import results, rounding
+from tmesh.core.tensor.calls.passes import FEW_MATRICES
 from tmesh.core.tensor.golden import operations
-from tmesh.core.tensor.host import DATAPATH, FEW_MATRICES
-from tmesh.core.tensor.operands import MatrixOperand, integers
-from tmesh.core.tensor.tuned import matrices, vector_machine
+from tmesh.core.tensor.operands import programs, results
+from tmesh.core.tensor.operands.matrices import MatrixOperand, integers
+from tmesh.core.tensor.twin import single_calls, vector_machine
+from tmesh.core.tensor.twin.unit import DATAPATH
 from tmesh.support.errors import InvalidInput, NotSupported
 
 #: A batch that is long enough for the kernels, and ends within a vector.
@@ -70,7 +71,7 @@ def attempt(device, name, *operands, **options):
 def count_slow_rows():
     """Count the matrices that NumPy checks, and those that it corrects."""
     rows, check, correct = Counter(), MatrixOperand.check, results.states
-    rounding._round_operator.cache_clear()
+    programs._programs.clear()
 
     def count_checks(x):
         rows["checked"] += x.array.size // x.order**2
@@ -260,7 +261,7 @@ def test_numpy_checks_only_the_matrix_that_lies_on_a_limit(kind):
         assert rows["checked"] <= 2
     with count_slow_rows() as rows:
         device.evolve(edge, a, a[0])
-    assert rows == {"checked": 2, "corrected": 1}
+    assert rows == {"checked": 3, "corrected": 1}  # the three operands of one row
 
 
 @pytest.mark.parametrize("kind", [open_model, open_staged])
@@ -272,13 +273,26 @@ def test_a_loop_on_pure_states_stays_in_compiled_code(kind):
         for _ in range(100):
             a, b = device.evolve(gate, a, b)
     assert rows["checked"] <= 100
-    assert 0 < rows["corrected"] < 0.03 * 100 * 2 * 500
+    assert rows["corrected"] < 10
+
+
+@pytest.mark.parametrize("kind", [open_model, open_staged])
+def test_the_kernels_shorten_long_vectors_as_numpy_does(kind):
+    rng = np.random.default_rng(0)
+    a = draw_states(rng, 20_000, length=1 + 2.0 ** rng.uniform(-16, -7, (20_000, 1)))
+    a[:3000] = density(
+        rng.integers(-2, 3, (3000, 3)) * 2.0**-15 + np.eye(3).repeat(1000, 0) * 1.001
+    )
+    with count_slow_rows() as rows:
+        outcome = attempt(kind(), "purify", a, 1)
+    assert outcome == attempt(open_golden(), "purify", a, 1)
+    assert rows["corrected"] < 200
 
 
 def test_an_engine_gets_no_copies_of_a_shared_or_missing_operator():
     a, device = draw_states(np.random.default_rng(0), 2, COUNT), open_staged()
     with mock.patch.object(unit := device._unit, "execute", wraps=unit.execute) as execute:
-        device.eigh(device.kron(*device.evolve(SWAP, a, a)))
+        device.partial_trace(device.kron(*device.evolve(SWAP, a, a)))
     operators = [call.args[1] for call in execute.call_args_list]
     assert [(u.shape, u.strides[0]) for u in operators] == [((2 * COUNT, 4, 4, 2), 0)] * 3
 
@@ -358,7 +372,7 @@ def test_the_passes_keep_their_bits_with_eight_lanes(test, monkeypatch):
 @pytest.mark.parametrize("rows", [0, 1, 3, 5, tracing.BLOCK, tracing.BLOCK + 1])
 def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
     a, y = np.full((rows, 8), np.nan), np.full((rows + 8, 32), 7.0)
-    assert matrices.kron(256.0, a, a, y[:rows], np.zeros((rows, 1), int)) == rows
+    assert single_calls.kron(256.0, a, a, y[:rows], np.zeros((rows, 1), int)) == rows
     assert np.all(y[rows:] == 7)
 
 

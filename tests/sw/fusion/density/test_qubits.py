@@ -5,7 +5,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 from tests.sw.fusion.builders import open_core, to_batch, to_scipy
-from tmesh.core.tensor.packing import compress, expand
+from tmesh.core.tensor.operands.packing import compress, expand
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_frames, read_frames, rescale_qubits
 
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])

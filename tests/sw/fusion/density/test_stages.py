@@ -10,7 +10,7 @@ from tests.sw.fusion.builders import state_yaws
 from tmesh import fuse, open_core
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices import TensorEngine
-from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.calls.golden_unit import GoldenUnit
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
@@ -43,7 +43,7 @@ def test_a_sweep_is_the_unitary_step_on_each_link(sweep):
 
 
 def test_the_snapshots_hold_the_states_of_the_device():
-    class FrozenUnit(GoldenTensor):
+    class FrozenUnit(GoldenUnit):
         def run_sweeps(self, states, links, couplings):
             return states, 0
 

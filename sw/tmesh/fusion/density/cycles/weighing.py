@@ -11,7 +11,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.instructions import Weigh
 from tmesh.core.tensor.golden.loop import RESIDUAL_UNIT
-from tmesh.core.tensor.loop_operands import CheckedProgram
+from tmesh.core.tensor.operands.requests import CheckedProgram
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import Triangles, estimate_noise
 from tmesh.fusion.density.gossip.qubits import encode_frames

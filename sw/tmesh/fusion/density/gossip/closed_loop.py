@@ -24,7 +24,7 @@ from tmesh.core.tensor.golden.instructions import (
     list_sweep_levels,
 )
 from tmesh.core.tensor.golden.loop import LEVELS, RESIDUAL_UNIT
-from tmesh.core.tensor.loop_operands import CheckedProgram
+from tmesh.core.tensor.operands.requests import CheckedProgram
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate

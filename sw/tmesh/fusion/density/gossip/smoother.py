@@ -15,10 +15,10 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.tensor.calls.unit import SweepPlan
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.loop import LEVELS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_vectors
 from tmesh.fusion.density.gossip.sweeps import colour_links, round_weights

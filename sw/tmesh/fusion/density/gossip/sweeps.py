@@ -16,10 +16,10 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.tensor.calls.unit import SweepPlan
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.loop import LEVELS, plan_tangents
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion.counting import FusionCore
 from tmesh.fusion.density.gossip.qubits import encode_frames, read_frames, rescale_qubits
 from tmesh.fusion.density.weights import balance_weights

@@ -1,0 +1,139 @@
+"""The driver of TILES. It sends each call whole, so joint states stay on the chip.
+
+A call is refused if any run has a flag, since a clipped result might depend on the layout.
+"""
+
+import functools
+import itertools
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import Command
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.calls.hyperedges import list_batches
+from tmesh.core.tensor.chip.channel import Chip, Packet, cut_orders, cut_packets, require_range
+from tmesh.core.tensor.chip.layout import PassPlan
+from tmesh.core.tensor.chip.sweeper import STEPS_PER_PACKET
+from tmesh.core.tensor.commands import PASS_BITS, Pass, TileRun
+from tmesh.core.tensor.golden.joint import IDENTITY
+from tmesh.core.tensor.operands.gates import Circuit
+from tmesh.core.tensor.operands.programs import prepared
+from tmesh.core.tensor.twin.unit import TwinUnit
+
+#: A tile takes as long as two steps, and a packet must end as soon as one of sweeps.
+_TILES_PER_PACKET = STEPS_PER_PACKET // 2
+
+#: The columns of an array of runs.
+_KIND, _OPERATOR, _AXIS, _MASK, _FIRST, _LAST, _LINE, _QUBIT = range(len(TileRun._fields))
+
+#: These passes name a stored qubit, so each hyperedge needs a run of its own.
+_SEPARATE = Pass.PAIR, Pass.JOIN, Pass.NORMALISE
+
+
+def run_gates(chip: Chip, circuit: Circuit, states: IntArray) -> tuple[IntArray, bool]:
+    """Do the work of `golden.joint.apply_gates`."""
+    qubits = states.ndim - 1
+    block = 4 ** (qubits - 1)
+    chip.require_room(states=block)
+    size = chip.config.tensor_states // block
+    single, _, places = _plan_circuit(circuit, qubits)
+    quads = states.reshape(len(states), block, 4)
+    packets: list[Packet] = []
+    for start in range(0, len(quads), size):
+        batch = quads[start : start + size]
+        packets += cut_packets(Command.PUT_STATES, batch.reshape(-1, 4))
+        packets += _prepare_batch(chip.config, circuit, qubits, len(batch))
+    results = chip.channel.exchange(packets)
+    length = len(single) + size * block  # a batch's notes, and then its states
+    replies = [results[start : start + length] for start in range(0, len(results), length)]
+    require_range(not any(reply[: len(single)].any() for reply in replies))
+    mixed = np.concatenate([reply[len(single) :] for reply in replies]).reshape(states.shape)
+    return mixed.transpose(0, *places + 1), False
+
+
+@prepared
+def _plan_circuit(circuit: Circuit, qubits: int) -> tuple[IntArray, IntArray, IntArray]:
+    """Return the runs of one state, their operators, and each qubit's axis after the last gate."""
+    plan = PassPlan(circuit.gates, qubits, range(qubits))
+    return plan.tabulate_runs(), plan.operators, np.argsort(plan.list_axes())
+
+
+@prepared
+def _prepare_batch(
+    config: CoreConfig, circuit: Circuit, qubits: int, count: int
+) -> tuple[Packet, ...]:
+    """Return the packets that apply a `circuit` to so many stored states, and read those."""
+    single, operators, _ = _plan_circuit(circuit, qubits)
+    runs = single.copy()
+    runs[:, _LAST] = (runs[:, _LAST] + 1) * count - 1
+    reads = cut_orders(Command.GET_STATES, count * 4 ** (qubits - 1))
+    return *_cut_runs(config, runs, operators), *reads
+
+
+def run_hyperedges(
+    chip: Chip, circuit: Circuit, states: IntArray, hyperedges: IntArray, repeats: int
+) -> tuple[IntArray, bool]:
+    """Do the work of `calls.hyperedges.run_hyperedges`."""
+    qubits = len(set(itertools.chain(*circuit.gates.pairs)))
+    chip.require_room(states=len(states) + 4 ** (qubits - 1))
+    start = chip.config.tensor_states - len(states)  # the qubits lie at the memory's end
+    sweep = _prepare_sweep(chip.config, circuit, qubits, hyperedges, start)
+    packets = itertools.chain(
+        cut_packets(Command.PUT_STATES, states, address=start),
+        itertools.chain.from_iterable(itertools.repeat(sweep, repeats)),
+        cut_packets(Command.GET_STATES, states[:, :0], address=start),
+    )
+    results = chip.channel.exchange(packets)
+    if has_flag := results[: -len(states)].any():
+        # A hyperedge that vanishes is bad input, and only the host can name it.
+        TwinUnit(chip.config).run_hyperedges(circuit, states, hyperedges, repeats)
+    require_range(not has_flag)
+    return results[-len(states) :], False
+
+
+@prepared
+def _prepare_sweep(
+    config: CoreConfig, circuit: Circuit, qubits: int, hyperedges: IntArray, start: int
+) -> tuple[Packet, ...]:
+    """Return the packets that step along `hyperedges` once. The states lie from `start` on."""
+    gates = circuit.connected
+    plan = PassPlan(gates, qubits)
+    plan.add_splits(gates.members, identity=len(gates.pairs))
+    repeat_runs = functools.cache(functools.partial(_repeat_runs, plan))
+    batches = []
+    for rows in list_batches(hyperedges, config.tensor_states - start, start // plan.block):
+        runs, owners = repeat_runs(len(rows))
+        addresses = start + hyperedges[rows][owners[:, None], runs[:, _LINE:]]
+        batches.append(np.hstack([runs[:, :_LINE], addresses]))
+    operators = np.concatenate([plan.operators, IDENTITY[None]])
+    return tuple(_cut_runs(config, np.concatenate(batches), operators))
+
+
+def _cut_runs(config: CoreConfig, runs: IntArray, operators: IntArray) -> Iterator[Packet]:
+    """Yield the packets of `runs`. Their `operators` load in pages that fill the memory."""
+    size = config.tensor_operators
+    stores = [
+        list(cut_packets(Command.PUT_OPERATORS, operators[start : start + size].reshape(-1, 4)))
+        for start in range(0, len(operators), size)
+    ]
+    pages, runs[:, _OPERATOR] = np.divmod(runs[:, _OPERATOR], size)
+    runs[:, _MASK] %= config.tensor_states
+    stretches = np.cumsum(runs[:, _LAST] + 1) // _TILES_PER_PACKET
+    cuts = 1 + np.flatnonzero(np.diff(pages) | np.diff(stretches))
+    for start, end in itertools.pairwise([0, *cuts.tolist(), len(runs)]):
+        if start == 0 or pages[start] != pages[start - 1]:
+            yield from stores[pages[start]]
+        yield from cut_packets(Command.TILES, runs[start:end])
+
+
+def _repeat_runs(plan: PassPlan, count: int) -> tuple[IntArray, IntArray]:
+    """Return the runs for a batch of `count` hyperedges, and the first hyperedge of each run."""
+    runs = plan.tabulate_runs()
+    is_separate = np.isin(runs[:, _KIND] % (1 << PASS_BITS), _SEPARATE)
+    runs[~is_separate, _LAST] = (runs[~is_separate, _LAST] + 1) * count - 1
+    sources, owners = np.nonzero(is_separate[:, None] | (np.arange(count) == 0))
+    runs = runs[sources]
+    runs[:, _FIRST] += owners * plan.block
+    return runs, owners
