@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from tmesh import InvalidInput, open_core
-from tmesh.core.compiler import lanes
 from tmesh.support.compiled import compiled
+from tmesh_robots import lanes
 from tmesh_robots.relax.commands import BODY, LINK, OFF, ROW, SWEEP, Framework
 from tmesh_robots.relax.golden import logarithms, relax
 from tmesh_robots.relax.tuned import short_lanes

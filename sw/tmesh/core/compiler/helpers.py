@@ -7,18 +7,10 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.support.compiled import inlined
-
 Int32Array = npt.NDArray[np.int32]
 
 #: The bits of each count, where a kernel returns several in one integer.
 COUNT_BITS = 32
-
-
-@inlined
-def round_even(x: int, shift: int) -> int:
-    """Round ``x / 2**shift`` as `numeric.round_shift` does."""
-    return (x + ((1 << (shift - 1)) - 1) + ((x >> shift) & 1)) >> shift
 
 
 def to_plain(array: npt.NDArray[Any]) -> npt.NDArray[Any]:

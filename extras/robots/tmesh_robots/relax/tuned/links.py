@@ -6,8 +6,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.compiler.lanes import Lanes, load, maximum, minimum, read, store, write
 from tmesh.support.compiled import inlined
+from tmesh_robots.lanes import Lanes, load, maximum, minimum, read, store, write
 from tmesh_robots.relax.commands import (
     BIAS,
     COORDINATES,

@@ -13,10 +13,10 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.lanes import Lanes, minimum, read, write
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.compiled import compiled, compiled_without_gil, inlined
 from tmesh.support.threads import count_threads, spread_jobs
+from tmesh_robots.lanes import Lanes, minimum, read, write
 from tmesh_robots.relax.commands import HYPOTHESES, MAX_ROWS, Framework, RelaxReply, Table, X, Y, Z
 from tmesh_robots.relax.golden.relax import (
     LEVER_BITS,

@@ -19,7 +19,7 @@ from numba.core import cgutils
 from numba.core.registry import cpu_target
 
 from tmesh.core.compiler.emitting import emit_broadcast
-from tmesh.core.compiler.lanes import Lanes, Vector
+from tmesh_robots.lanes import Lanes, Vector
 from tmesh_robots.relax.golden import logarithms
 
 #: The least argument of `exp`. NEON and AVX2 read its octave as a byte.
