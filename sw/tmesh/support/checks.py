@@ -165,6 +165,8 @@ def complexes(name: str, value: object) -> npt.NDArray[np.complex128]:
 
 def complexes_or_nan(name: str, value: object) -> npt.NDArray[np.complex128]:
     """Return `value` as a complex128 array of any shape, allowing NaN and infinity."""
+    if isinstance(value, PlainArray):
+        value = np.asarray(value)
     if type(value) is np.ndarray and value.dtype == np.complex128:
         return value
     if type(value) is np.ndarray and value.dtype == np.float64:

@@ -17,43 +17,40 @@ class CheckedPass:
 
     def __init__(self, call: FloatCall, plan: CallPlan, shadow: CallPlan, tolerance: float) -> None:
         results = [allocate() for allocate in plan.allocators]
-        self._kernel, self._shadow, self._marks = plan.kernel, shadow.kernel, plan.marks
+        self._kernel, self._shadow = plan.kernel, shadow.kernel
         # A result that the user never gets needs no new memory, and no comparison.
         used = call.used or len(results)
-        self._unused = *results[used:], self._marks
-        self._allocators = [
-            (
-                functools.partial(
-                    np.ndarray.__new__,
-                    States if n < call.matrices else np.ndarray,
-                    x.shape,
-                    x.dtype,
-                ),
-                plan.allocators[n],
-                functools.partial(
-                    bind_distance(), *describe_rows(x), find_limit(call.name, x, tolerance)
-                ),
-            )
-            for n, x in enumerate(results[:used])
+        self._scratch = *results[used:], plan.marks
+        self._forms = [
+            (States if place < call.matrices else np.ndarray, x.shape, x.dtype)
+            for place, x in enumerate(results[:used])
         ]
-        self._matrices = call.matrices
-        self.nbytes = 2 * (plan.scratch_bytes + shadow.scratch_bytes)
+        self._meters = [
+            functools.partial(
+                bind_distance(), *describe_rows(x), find_limit(call.name, x, tolerance)
+            )
+            for x in results[:used]
+        ]
+        self.nbytes = plan.scratch_bytes + shadow.scratch_bytes + 2 * results[0].nbytes
 
-    def run(self, operands: Arrays, exacts: Arrays) -> Arrays | None:
-        """Return the results of the method, or None at any doubt."""
+    def run(self, operands: Arrays, exacts: Arrays, is_bounded: bool) -> Arrays | None:
+        """Return the method's results, or None at any doubt."""
         results: list[Any] = []
-        shadows = []
-        for allocate_result, allocate_shadow, _ in self._allocators:
-            results.append(allocate_result())
-            shadows.append(allocate_shadow())
-        unused = self._unused
-        if self._kernel(*operands, *results, *unused) or self._shadow(*exacts, *shadows, *unused):
-            self._marks.fill(0)
+        shadows: list[Any] = []
+        for kind, shape, dtype in self._forms:
+            results.append(_allocate(kind, shape, dtype))
+            shadows.append(np.empty(shape, dtype))
+        scratch = self._scratch
+        if self._kernel(*operands, *results, *scratch) or self._shadow(*exacts, *shadows, *scratch):
+            scratch[-1].fill(0)
             return None
-        for n, (_, _, is_distant) in enumerate(self._allocators):
-            result, shadow = results[n], shadows[n]
-            if is_distant(result, shadow):
+        for place, result in enumerate(results):
+            shadow = shadows[place]
+            if not is_bounded and self._meters[place](result, shadow):
                 return None
-            if n < self._matrices:
-                result._value = result.tobytes(), shadow
+            if type(result) is States:
+                result._pending = result.tobytes(), shadow
         return results
+
+
+_allocate = np.ndarray.__new__

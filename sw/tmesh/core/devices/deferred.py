@@ -2,6 +2,8 @@
 
 import functools
 
+import numpy as np
+
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.calls import FloatCall
 from tmesh.core.devices.turns import find_lock
@@ -53,7 +55,9 @@ class DeferredShadow:
         operands: Arrays,
     ) -> None:
         self._replayer, self._call, self._options = replayer, call, options
-        self._operands = [x.copy() if x.nbytes <= COPIED_BYTES else x.view() for x in operands]
+        self._operands = [
+            x.copy() if x.nbytes <= COPIED_BYTES else x.view() for x in map(np.asarray, operands)
+        ]
         self._values: list[StoredValue] = []
 
     def find_value(self, place: int) -> StoredValue | None:

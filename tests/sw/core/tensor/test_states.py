@@ -157,7 +157,7 @@ def test_any_other_operation_gives_numpys_plain_result(name, pair):
 def test_the_manual_and_the_tests_have_the_whole_list():
     manual = Path(__file__).parents[4] / "docs" / "core.md"
     table = re.search(r"(?s)\| carries the value.*?\n\n", manual.read_text(encoding="utf-8"))[0]
-    named = {*re.findall(r"`(\w+)`", table)} - {"shuffle", "density", "bloch", "conj"}
+    named = {*re.findall(r"`(\w+)`", table)} - {"States", "shuffle", "density", "bloch", "conj"}
     signs = {"add", "subtract", "multiply", "divide", "negative", "matmul", "conjugate"}
     assert named | signs == set(CARRYING)
     assert set(CARRYING) <= CARRIED.keys()

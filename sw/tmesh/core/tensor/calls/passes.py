@@ -99,7 +99,7 @@ class PassRunner:
         return plan
 
     def _run_plainly(self, method: str, options: Options, *operands: Any) -> Arrays:
-        results = getattr(self.plain, method)(*operands, *options)
+        results = getattr(self.plain, method)(*map(np.asarray, operands), *options)
         return [np.asarray(result, order="C") for result in results]
 
 
@@ -115,7 +115,7 @@ def mend_rows(
     if marks.ndim:
         rows = [
             x if x.ndim == 2 else np.broadcast_to(x, marks.shape + x.shape[-2:])[is_doubtful]
-            for x in operands
+            for x in map(np.asarray, operands)
         ]
         with contextlib.suppress(InvalidInput):
             for output, mended in zip(outputs, plain(*rows), strict=True):

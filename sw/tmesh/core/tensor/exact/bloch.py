@@ -5,9 +5,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import FloatArray, states
 from tmesh.core.tensor.exact.states import States, find_exact, has_value, wrap
-
-#: Takes the eight parts of a 2×2 matrix to its Bloch vector.
-_TO_VECTOR = 2 * np.eye(8)[:, [4, 5, 0]] - np.outer([1, 0, 0, 0, 0, 0, 1, 0], [0, 0, 1])
+from tmesh.core.tensor.operands.matrices import convert
 
 
 def density(r: npt.ArrayLike) -> States:
@@ -29,6 +27,8 @@ def bloch(rho: npt.ArrayLike) -> FloatArray:
     shown = states.bloch(rho)
     if not has_value(rho):
         return wrap(shown) if isinstance(rho, States) else shown
-    parts = np.asarray(States(rho).exact if isinstance(rho, list | tuple) else find_exact(rho))
-    parts = np.ascontiguousarray(parts, np.complex128).reshape(-1, 4).view(np.float64)
-    return wrap(shown, np.einsum("mp,pk->mk", parts, _TO_VECTOR).reshape(shown.shape))
+    exact = convert("rho", find_exact(rho))
+    vectors = np.empty_like(shown)
+    vectors[..., :2] = 2 * exact[..., 1, :1].view(np.float64)
+    vectors[..., 2] = exact[..., 0, 0].real - exact[..., 1, 1].real
+    return wrap(shown, vectors)

@@ -92,6 +92,8 @@ def multiply_gates(operators: ComplexArray, targets: Sequence[Pair], qubits: int
 
 @for_each_row
 def _conjugate(u_row: BatchRow, x_row: BatchRow, y_row: BatchRow, _: BatchRow) -> Real:
+    for row in u_row, x_row, y_row:
+        row.prefetch(32)
     u, x = read_matrix(u_row, 4), formulas.symmetrise(read_matrix(x_row, 4), 1.0)
     y = formulas.matmul(formulas.matmul(u, formulas.mirror(x)), formulas.dagger(u))
     y_row.write(formulas.list_parts(formulas.mirror(y)))

@@ -14,7 +14,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.tensor.exact import values
-from tmesh.core.tensor.exact.values import Array, DeferredValue, StoredValue
+from tmesh.core.tensor.exact.values import Array, DeferredValue, PackedValue, StoredValue
 from tmesh.support import checks
 
 #: Besides views, indexing and assignment, these carry the value. Each runs twice, on the bits and
@@ -43,8 +43,8 @@ class States(checks.PlainArray):
     assign results into an array, since a plain array keeps only their bits.
     """
 
-    # Of a root. A small result starts with the cheapest form: its bytes, and its exact array.
-    _value: StoredValue | DeferredValue | tuple[bytes, Array] | None = None
+    _stored: StoredValue | None = None  # a view keeps its part of the root's here
+    _pending: DeferredValue | PackedValue | None = None  # a root's, until it is stored
     _root: "States | None" = None  # of a view that a function has made from the plain array
 
     def __new__(cls, x: npt.ArrayLike) -> Self:
@@ -60,7 +60,10 @@ class States(checks.PlainArray):
 
     def __getitem__(self, key: Any) -> Any:
         if (type(key) is int and self.ndim > 1) or type(key) is slice:
-            return super().__getitem__(key)
+            view: Any = super().__getitem__(key)
+            if (stored := self._stored) and stored.seen.shape == self.shape:
+                view._stored = StoredValue(stored.seen[key], stored.exact[key])
+            return view
         shown = np.asarray(self)
         part = shown[key]
         if type(part) is np.ndarray and np.may_share_memory(part, shown):
@@ -72,7 +75,8 @@ class States(checks.PlainArray):
 
     def __setitem__(self, key: Any, new: Any) -> None:
         shown = np.asarray(self)
-        if not ((has_value(self) or has_value(new)) and _can_hold_value(self)):
+        has_values = self._stored or has_value(self) or (has_value(new) and _can_hold_value(self))
+        if not (has_values and shown.flags.writeable):
             shown[key] = new
             return
         seen, exact = _find_value(self)
@@ -128,25 +132,28 @@ def wrap(shown: Any, exact: Any = None) -> Any:
     if type(shown) is np.ndarray and shown.dtype in _FLOATS:
         if not shown.flags.forc:
             shown = shown.copy("K")
-        return attach(shown, None if exact is None else values.build_value(shown, exact))
+        root = shown.view(States)
+        if exact is not None:
+            root._stored = values.build_value(shown, exact)
+        return root
     if exact is not None and type(shown) in _NUMBERS:
         shown = _NUMBERS[type(shown)](shown)
         shown.exact = exact
     return shown
 
 
-def attach(shown: Array, value: StoredValue | DeferredValue | None) -> States:
-    """Return the root of a new array that fills its memory, with that `value`."""
+def defer_value(shown: Array, value: DeferredValue) -> States:
+    """Give a new array that fills its memory a `value` that waits for its first use."""
     root = shown.view(States)
-    if value is not None:
-        root._value = value
+    root._pending = value
     return root
 
 
 def has_value(x: Any) -> bool:
     """Tell whether `x`, or an entry of its nested lists, may mean other numbers than it shows."""
     if type(x) is States:
-        return _find_root(x)._value is not None and x.dtype in _FLOATS
+        root = _find_root(x)
+        return bool(root._pending or root._stored) and x.dtype in _FLOATS
     if not isinstance(x, list | tuple):
         return type(x) in _HOLDERS
     kinds = set(map(type, x))  # a look at each entry would take longer than NumPy's conversion
@@ -157,9 +164,13 @@ def has_value(x: Any) -> bool:
 
 def find_exact(x: Any) -> Any:
     """Return what `x` means, or `x` itself unless it `has_value`. Nobody may write to that."""
-    value = x._value if type(x) is States else None
-    if type(value) is tuple and value[0] == x.tobytes() and value[1].shape == x.shape:
-        return value[1]  # a small result, as a loop passes it on
+    if type(x) is States:  # a loop's operands are usually unchanged, and need no search
+        packed, stored = x._pending, x._stored
+        if stored:
+            if stored.seen.shape == x.shape and values.is_unchanged(x, stored.seen):
+                return stored.exact
+        elif type(packed) is tuple and packed[1].shape == x.shape and packed[0] == x.tobytes():
+            return packed[1]
     if not has_value(x):
         return x
     if isinstance(x, list | tuple):
@@ -185,26 +196,28 @@ def _find_root(x: States) -> States:
 
 def _can_hold_value(x: States) -> bool:
     """A user's own ``view(States)`` may have gaps in its memory, and then holds none."""
-    root = _find_root(x)
-    is_dense = root._value is not None or np.may_share_memory(root.ravel("K"), root)
-    return is_dense and x.dtype in _FLOATS and x.flags.writeable
+    root = np.asarray(_find_root(x))
+    return x.dtype in _FLOATS and np.may_share_memory(root.ravel("K"), root)
 
 
 def _find_value(x: States) -> StoredValue:
     """Return the part of the root's value that describes `x`. Create or compute that if need be."""
+    if (stored := x._stored) and stored.seen.shape == x.shape:
+        return stored
     root = _find_root(x)
-    if type(value := root._value) is not StoredValue:
+    pending, stored = root._pending, root._stored
+    if not stored:
         shown = np.asarray(root)
-        if isinstance(value, tuple):
-            value = StoredValue(
-                np.frombuffer(bytearray(value[0]), shown.dtype).reshape(value[1].shape), value[1]
-            )
-        elif value is None or (value := value()) is None:
-            value = StoredValue(shown.copy("K"), shown.copy("K"))
-        # If threads race, all of them get the first one's value.
-        value = root._value = vars(root).setdefault("_first_value", value)
-    is_whole = x is root and x.shape == value.seen.shape
-    return value if is_whole else values.locate_view(x, root, value)
+        if isinstance(pending, tuple):
+            seen = np.ndarray(pending[1].shape, shown.dtype, bytearray(pending[0]))
+            stored = StoredValue(seen, pending[1])
+        else:
+            stored = (pending and pending()) or StoredValue(shown.copy("K"), shown.copy("K"))
+        stored = vars(root).setdefault("_stored", stored)  # another thread may have been first
+        root._pending = None
+    if x is root and stored.seen.shape == x.shape:
+        return stored
+    return values.locate_view(x, root, stored)
 
 
 def _wrap_view(view: Array, source: States) -> States:

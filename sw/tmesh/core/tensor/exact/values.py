@@ -26,6 +26,9 @@ class StoredValue(NamedTuple):
 #: Computes a value at its first use, and then always returns the same. It returns None if it can't.
 DeferredValue = Callable[[], StoredValue | None]
 
+#: The cheapest form of a new, C-contiguous array's value: the bytes that it shows, and `exact`.
+PackedValue = tuple[bytes, Array]
+
 
 def build_value(shown: Array, exact: Array) -> StoredValue:
     """Return the value of `shown`, which fills its memory. It may keep the array `exact`."""
@@ -50,6 +53,9 @@ def is_unchanged(shown: Array, seen: Array) -> bool:
     """Tell whether an array still shows all the numbers that were `seen`."""
     if shown.size <= _FEW_ENTRIES and shown.tobytes() == seen.tobytes():
         return True
+    shown = np.asarray(shown)
+    if shown.ndim and shown.flags.c_contiguous and seen.flags.c_contiguous:
+        shown, seen = shown.view(np.float64), seen.view(np.float64)  # those compare in vectors
     return bool((shown == seen).all())
 
 

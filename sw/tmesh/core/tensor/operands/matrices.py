@@ -87,12 +87,14 @@ class MatrixOperand(NamedTuple):
 Rule = Callable[[MatrixOperand], ComplexArray]
 
 
-def convert(name: str, value: object) -> ComplexArray:
-    """Return the argument `name` as a C-contiguous array of complex numbers, of any shape."""
-    if type(value) is np.ndarray and value.dtype is _COMPLEX and value.flags.c_contiguous:
+def convert(name: str, value: Any) -> ComplexArray:
+    """Return the argument `name` as a C-contiguous array of complex numbers, of any shape.
+
+    `States` that are such an array stay as they are, since kernels read only their memory.
+    """
+    is_array = type(value) is np.ndarray or isinstance(value, checks.PlainArray)
+    if is_array and value.dtype is _COMPLEX and value.flags.c_contiguous:
         return value
-    if isinstance(value, checks.PlainArray) and value.dtype is _COMPLEX:
-        return np.asarray(value, order="C")
     return np.asarray(checks.complexes_or_nan(name, value), order="C")
 
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from tmesh.core.compiler.tracing import ROWS_PER_JOB
 from tmesh.core.numeric import Q
-from tmesh.core.tensor.calls.passes import CallPlan, Options, Shape, find_lead
+from tmesh.core.tensor.calls.passes import FEW_MATRICES, CallPlan, Options, Shape, find_lead
 from tmesh.core.tensor.golden import sized_jacobi
 from tmesh.core.tensor.operands.joint_states import SIZES, count_qubits
 from tmesh.core.tensor.operands.programs import count_bytes
@@ -53,7 +53,7 @@ def plan_call(method: str, options: Options, shapes: list[Shape], q: Q) -> CallP
     return None
 
 
-def _plan_spectra(method: str, n: int, shapes: list[Shape], lead: Shape, q: Q) -> CallPlan | None:
+def _plan_spectra(method: str, n: int, shapes: list[Shape], lead: Shape, q: Q) -> CallPlan:
     from tmesh.core.tensor.twin import spectral_passes
 
     outputs: dict[str, list[Shape]] = {"eigvalsh": [(n,)], "eigh": [(n,), (n, n)], "entropy": [()]}
@@ -61,9 +61,8 @@ def _plan_spectra(method: str, n: int, shapes: list[Shape], lead: Shape, q: Q) -
     if n == 2:
         kernel = spectral_passes.build_qubit_solver(method, q.f)
         return plan_rows(kernel, results, shapes=shapes, lead=lead, numbers=[1 / q.lsb])
-    if rows <= spectral_passes.FEW_SPECTRA:
-        return make_plan(spectral_passes.bind_few(method, n, q.f, rows), results, lead)
-    return None
+    scratch = 40 * n * n * rows + (1 << 16) if rows <= FEW_MATRICES else 0
+    return make_plan(spectral_passes.bind_solver(method, n, q.f, lead), results, lead, scratch)
 
 
 def _plan_partial_trace(

@@ -10,7 +10,7 @@ import math
 import numpy as np
 
 from tmesh.core.compiler.emitting import FLOAT, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.tracing import BLOCK, GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
+from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, BatchRow, Real, emit_pass
 from tmesh.core.tensor.calls.passes import CallPlan, Shape
 from tmesh.core.tensor.operands.gates import Circuit
 from tmesh.core.tensor.operands.joint_states import GUARD_BITS, list_entries, list_numbers
@@ -21,6 +21,9 @@ from tmesh.core.tensor.twin.tiles import DESCRIPTION, LANE_BITS, ONE
 
 #: The most tiles of a pass. Ctrl-C must wait for them.
 _MAX_TILES = 1 << 24
+
+#: The states that pass all gates together. They fill half of the processor's first cache.
+_BLOCK = 128
 
 #: The tiles of a gate whose first qubit is 0, and of one whose first qubit is 1.
 _DESCRIPTIONS = np.array(
@@ -43,15 +46,18 @@ def plan_circuit(circuit: Circuit, lead: Shape) -> CallPlan | None:
 def _apply_gates(code: Routine, *symbols: Symbol) -> Symbol:
     """Let a block of states pass all gates. If any tile saturates, doubt the whole block."""
     rows, gates, pairs, operators, descriptions, x, y, marks = symbols
-    memory = tiles.select_row(code.allocate(FLOAT, 16 * BLOCK + GROUP).align(), 0)
+    memory = tiles.select_row(code.allocate(FLOAT, 16 * _BLOCK + GROUP).align(), 0)
     counts = code.allocate(marks.value.type.pointee, 2)
     counts[0] = 0
-    with code.loop(0, rows, BLOCK) as start:
-        count = code.minimum(rows - start, BLOCK)
+    with code.loop(0, rows, _BLOCK) as start:
+        count = code.minimum(rows - start, _BLOCK)
         given, results = (table.skip(start * 32).as_table() for table in (x, y))
         counts[0] += emit_pass(code, _round, count, given, memory, marks.skip(start).as_table())
         counts[1] = 0
         with code.loop(0, gates) as gate:
+            with code.loop(gate * 8, _BLOCK * 32, gates * 8) as line:  # the memory works meanwhile
+                code.prefetch(given.skip(line + _BLOCK * 32))
+                code.prefetch(results.skip(line))
             u = tiles.select_row(operators, gate * 32)
             description = Symbol(code, descriptions.skip(pairs[gate * 2] * DESCRIPTION).value)
             counts[1] |= emit_pass(code, tiles.mix_tiles, count, u, memory, description)
@@ -64,7 +70,6 @@ def _apply_gates(code: Routine, *symbols: Symbol) -> Symbol:
 
 def _round(row: BatchRow, memory: BatchRow, marks: BatchRow) -> Real:
     """Do the work of `joint_states.round_states`."""
-    row.prefetch(32)
     x, doubt = screening.read_joint_state(row, 4, ONE)
     places, signs = list_entries(2)
     entries = [x[place // 4][place % 4] for place in places]

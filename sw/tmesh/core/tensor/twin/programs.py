@@ -7,6 +7,7 @@ All words are int32 and wrap around. A *mask* is a word that is −1 for true an
 """
 
 import dataclasses
+import functools
 import itertools
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
@@ -23,6 +24,10 @@ from tmesh.support.threads import spread_rows
 
 #: The rows that a thread takes at a time. A call with fewer keeps the GIL.
 ROWS_PER_JOB = 1 << 12
+
+
+#: Up to so many rows, narrow registers end a program sooner than wide ones.
+FEW_ROWS = 16
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -194,25 +199,26 @@ class VectorProgram:
 
         These hold int64, or with an `lsb` their products with it.
         """
-        operands = np.ascontiguousarray(operands, np.int64)
+        solve, tables = self.bind(np.ascontiguousarray(operands, np.int64), lsb, few=0)
+        solve()
+        return tables
+
+    def bind(
+        self, operands: IntArray, lsb: float, few: int = FEW_ROWS
+    ) -> tuple[Callable[[], int], list[npt.NDArray[Any]]]:
+        """Return a call that does the work of `run`, and the tables that it overwrites."""
         count = len(operands)
-        lanes = machine.count_lanes()
+        lanes = machine.FEW_LANES if 0 < count <= few else machine.count_lanes()
         work, tables = self._allocate_results(operands, lanes, lsb)
+        if 0 < count <= few:
+            memory = allocate_aligned((self.registers, lanes), np.int32)
+            return machine.interpret_few.bind(0, count, memory, *work), tables
 
         def run_piece(start: int, stop: int) -> int:
             memory = allocate_aligned((self.registers, lanes), np.int32)
             return machine.interpret(start, stop, memory, *work, is_long=count >= ROWS_PER_JOB)
 
-        spread_rows(run_piece, 0, count, ROWS_PER_JOB)
-        return tables
-
-    def bind(
-        self, operands: IntArray, lsb: float
-    ) -> tuple[Callable[[], int], list[npt.NDArray[Any]]]:
-        """Return a quick `run` on the few rows of `operands`, and the tables that it overwrites."""
-        work, tables = self._allocate_results(operands, machine.FEW_LANES, lsb)
-        memory = allocate_aligned((self.registers, machine.FEW_LANES), np.int32)
-        return machine.interpret_few.bind(0, len(operands), memory, *work), tables
+        return functools.partial(spread_rows, run_piece, 0, count, ROWS_PER_JOB), tables
 
     def _allocate_results(
         self, operands: IntArray, lanes: int, lsb: float

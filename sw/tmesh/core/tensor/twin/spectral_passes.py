@@ -1,10 +1,10 @@
-"""The passes for spectra, where the work around the eigensolver's program would exceed its own.
+"""The passes for spectra. Each writes the results of its `method`, and doubts a flagged row.
 
-That holds for qubits, whose short program is compiled into the pass, and for a few matrices of any
-size. Each pass writes the results of its `method`, and doubts a row whose flag is set.
+The short program of a qubit is compiled into its pass. A scaled matrix counts as unusual.
 """
 
 import functools
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -14,6 +14,7 @@ import numpy.typing as npt
 from tmesh.core.compiler.helpers import COUNT_BITS
 from tmesh.core.compiler.tracing import BatchRow, Real, RowKernel, map_block
 from tmesh.core.numeric import ComplexArray
+from tmesh.core.tensor.calls.passes import FEW_MATRICES, Shape
 from tmesh.core.tensor.commands import PACKED
 from tmesh.core.tensor.operands.matrices import check_state
 from tmesh.core.tensor.twin import screening, spectra, triangles, vector_machine
@@ -21,9 +22,6 @@ from tmesh.core.tensor.twin.binding import MARKS, TABLE
 from tmesh.core.tensor.twin.formulas import read_matrix, symmetrise
 from tmesh.core.tensor.twin.programs import VectorProgram
 from tmesh.core.tensor.twin.screening import mark_row
-
-#: Up to so many matrices, narrow registers solve a batch sooner than wide ones.
-FEW_SPECTRA = 16
 
 
 @functools.cache
@@ -39,48 +37,67 @@ def build_qubit_solver(method: str, f: int) -> RowKernel:
         results = {"eigvalsh": [values], "eigh": [values, vectors], "entropy": [[nats]]}
         for output, steps in zip(outputs, results[method], strict=False):
             output.write([step * (1 / one) for step in steps])
-        return mark_row(outputs[-1], doubt | (flag < 0))
+        return _count_rows(outputs[-1], doubt | (flag < 0), gain)
 
     solve_row.__name__ += f"_{method}_{f}"
     return RowKernel(solve_row, is_light=True)
 
 
-def bind_few(method: str, n: int, f: int, rows: int) -> Callable[..., int]:
-    """Return the pass of a `method` on a few n×n matrices. It serves one thread at a time."""
-    rounded, gains = np.empty((rows, n * n), np.int64), np.empty((rows, 1))
-    round_rows = _build_rounder(method, n).bind(rows, [2.0**f], [TABLE, rounded, gains, MARKS])
-    solve, (values, notes, y) = _record_program(method, n, f).bind(rounded, 2.0**-f)
-    (nats, flags), values, vectors = notes.T, values[:, :n], y.view(np.complex128)
-    results = {"eigvalsh": [values], "eigh": [values, vectors], "entropy": [nats]}[method]
+def bind_solver(method: str, n: int, f: int, lead: Shape) -> Callable[..., int]:
+    """Return the pass of a `method` on n×n matrices. It serves one thread at a time."""
+    program, rows = _record_program(method, n, f), math.prod(lead)
+    round_rows = _build_rounder(method, n).bind(rows, [2.0**f], [TABLE, MARKS, TABLE, MARKS])
+
+    def prepare() -> tuple[Any, ...]:
+        rounded, gains = np.empty((rows, n * n), np.int64), np.empty((rows, 1))
+        solve, (values, notes, y) = program.bind(rounded, 2.0**-f)
+        nats, flags = notes.T
+        values, vectors = values[:, :n].reshape(*lead, n), y.view(np.complex128)
+        results = [nats.reshape(lead) if method == "entropy" else values]
+        if method == "eigh":
+            results.append(vectors.reshape(*lead, n, n))
+        return rounded, gains.reshape(*lead, 1), solve, flags, results
+
+    kept = prepare() if rows <= FEW_MATRICES else None
 
     def run(x: ComplexArray, *outputs: npt.NDArray[Any]) -> int:
-        counts = round_rows(x, rounded, gains, outputs[-1])
-        if not counts % (1 << COUNT_BITS):
-            solve()
-            if not any(flags.tolist()):
-                if counts:
-                    np.divide(values, gains, out=values)
-                for array, result in zip(outputs, results, strict=False):
-                    array.flat = result
-                return 0
-        outputs[-1].fill(1)
-        return rows
+        rounded, gains, solve, flags, results = kept or prepare()
+        marks = outputs[-1]
+        counts = round_rows(x, rounded, gains, marks)
+        if counts % (1 << COUNT_BITS):  # the program takes only numbers within its format
+            rounded[marks.reshape(-1) != 0] = 0
+            gains[marks != 0] = 1
+        solve()
+        if counts >> COUNT_BITS:
+            results[0] /= gains
+        for place, result in enumerate(results):
+            outputs[place][...] = result
+        if len(flagged := flags.nonzero()[0]):
+            marks.flat[flagged] = 1
+        return counts + len(flagged)
 
     return run
 
 
 @functools.cache
 def _build_rounder(method: str, n: int) -> RowKernel:
-    """Return the kernel that scales and rounds. It counts the doubtful and the scaled rows."""
+    """Return the kernel that scales and rounds."""
 
-    def round_row(one: Real, x: BatchRow, rounded: BatchRow, gains: BatchRow, _: BatchRow) -> Real:
+    def round_row(
+        one: Real, x: BatchRow, rounded: BatchRow, gains: BatchRow, marks: BatchRow
+    ) -> Real:
         numbers, gain, doubt = _read_scaled(method, n, x, one)
         rounded.write(numbers)
         gains.write([gain])
-        return (doubt,) if method == "entropy" else (doubt, abs(gain - 1) > 0)
+        return _count_rows(marks, doubt, gain)
 
     round_row.__name__ += f"_{method == 'entropy'}_{n}"
     return RowKernel(round_row)
+
+
+def _count_rows(marks: BatchRow, doubt: Real, gain: Real) -> tuple[Real, ...]:
+    is_doubtful = mark_row(marks, doubt)
+    return (is_doubtful,) if isinstance(gain, float) else (is_doubtful, abs(gain - 1) > 0)
 
 
 def _read_scaled(method: str, n: int, row: BatchRow, one: Real) -> tuple[list[Real], Real, Real]:
