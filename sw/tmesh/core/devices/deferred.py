@@ -17,9 +17,6 @@ from tmesh.support.errors import InvalidInput
 #: A deferred shadow copies an operand of up to so many bytes, and only refers to a larger one.
 COPIED_BYTES = 4 << 20
 
-#: It copies results of up to so many bytes. The twin computes the bits of larger ones again.
-_COPIED_RESULT_BYTES = 64 << 10
-
 
 def open_twin(config: CoreConfig) -> PassRunner:
     """Return the calls of `model`, whose overflows no core counts."""

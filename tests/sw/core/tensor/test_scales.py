@@ -96,3 +96,18 @@ def test_the_noise_of_a_difference_of_equal_states_is_no_fault():
 def test_an_eigenvalue_beyond_float64_is_refused():
     with pytest.raises(tmesh.InvalidInput, match="beyond float64"):
         tmesh.open_core().eigvalsh(np.full((2, 2), 1.5e308))
+
+
+def test_the_greatest_floats_have_a_shadow():
+    values = tmesh.open_core(tolerance=0.001).eigvalsh(np.diag([1e308, 1, 0]))
+    assert values / 1e308 == pytest.approx([0, 0, 1], abs=1e-4)
+
+
+def test_the_trace_distance_of_two_results_can_be_followed_to_zero():
+    core, (a, b) = tmesh.open_core(), tmesh.density([[0.3, 0.1, 0.5], [-0.2, 0.4, -0.1]])
+    swap = np.cos(0.4) * np.eye(4) + 1j * np.sin(0.4) * np.eye(4)[[0, 2, 1, 3]]
+    for _ in range(200):
+        a, b = core.evolve(swap, a, b)
+        expected = np.linalg.eigvalsh(a.exact - b.exact)
+        assert core.eigvalsh(a - b) == pytest.approx(expected, abs=1e-3)
+    assert abs(expected).max() < 1e-9

@@ -6,6 +6,8 @@ import io
 import json
 import pickle
 import re
+import statistics
+import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -15,6 +17,7 @@ import scipy.linalg
 from matplotlib.figure import Figure
 
 import tmesh
+from tmesh.core.devices.precompile import compile_packing_kernels
 from tmesh.core.tensor.exact.states import CARRYING
 
 H = np.array([[1, 1], [1, -1]]) / np.sqrt(2)
@@ -248,3 +251,38 @@ def test_an_unchecked_core_and_the_protocol_read_the_bits_and_return_plain_array
         for x in (states, np.array(states))
     )
     assert fused == plain
+
+
+def test_the_standard_library_makes_numbers_that_mean_themselves(pair):
+    heights = tmesh.bloch(pair[0])[:, 2]
+    assert statistics.mean(heights) + 1 == pytest.approx(np.array(heights).mean() + 1)
+
+
+@pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")
+def test_a_product_with_a_numpy_matrix_is_the_matrix_product(pair):
+    state = pair[0][0]
+    assert np.array_equal(state * np.asmatrix(H), np.array(state) @ H)
+
+
+def test_a_named_tuple_in_a_list_keeps_its_value(pair):
+    states, exact = pair
+    couple = collections.namedtuple("Couple", "first second")(*states[:2])
+    assert np.allclose(tmesh.States([couple]).exact[0], exact[:2], rtol=0, atol=1e-12)
+
+
+def test_a_small_partial_trace_keeps_no_copy_of_its_large_operand():
+    core, x = tmesh.open_core(), np.eye(64, dtype=complex) / 64
+    for _ in range(20):
+        core.partial_trace(x, 0)
+    tracemalloc.start()
+    results = [core.partial_trace(x, 0) for _ in range(100)]
+    held, _ = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert held < 5 * x.nbytes
+    assert np.array_equal(results[-1].exact, np.eye(2) / 2)
+
+
+def test_an_invalid_operand_is_refused_beside_an_empty_batch():
+    compile_packing_kernels()
+    with pytest.raises(tmesh.InvalidInput, match="holds nan"):
+        tmesh.open_core().interfere(np.empty((0, 2, 2)), np.full((2, 2), np.nan))

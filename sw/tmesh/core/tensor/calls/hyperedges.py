@@ -59,7 +59,8 @@ def step_batch(gates: joint.Gates, states: IntArray, hyperedges: IntArray, rows:
 
 def refuse_weights(weights: FloatArray, vanished: BoolArray, rows: list[int]) -> None:
     """Raise `InvalidInput` for the first of some `rows` of hyperedges whose weight `vanished`."""
-    for n in np.flatnonzero(vanished)[:1]:
+    if vanished.any():
+        n = int(vanished.argmax())
         weight = np.clip(weights[n], 0, MINIMUM_WEIGHT - FORMAT.lsb)
         raise InvalidInput(
             f"gates: the weight {weight:.3g} of hyperedges[{rows[n]}] is below 2⁻⁸: "

@@ -22,7 +22,7 @@ class PlainShadow:
         return [conjugate(u, x)]
 
     def partial_trace(self, x: ComplexArray, kept: Sequence[int]) -> Arrays:
-        return [_reduce(_symmetrise(x), kept)]
+        return [_symmetrise(_reduce(x, kept))]
 
     def evolve(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> Arrays:
         *states, weight = _step(u, [_normalise(a), _normalise(b)])
@@ -86,17 +86,24 @@ def _join(a: ComplexArray, b: ComplexArray) -> ComplexArray:
 
 
 def _reduce(x: ComplexArray, kept: Sequence[int]) -> ComplexArray:
-    lead = x.shape[:-2]
-    for qubit in reversed(range(count_qubits(x.shape[-1]))):
-        if qubit not in kept:
-            half = x.shape[-1] // 2
-            sides = x.reshape(*lead, *[1 << qubit, 2, half >> qubit] * 2)
-            x = (sides[..., 0, :, :, 0, :] + sides[..., 1, :, :, 1, :]).reshape(*lead, half, half)
-    return x
+    size = x.shape[-1]
+    terms = x.reshape(*x.shape[:-2], size * size).take(_list_terms(size, tuple(kept)), axis=-1)
+    return np.add.reduce(terms, axis=-3)
+
+
+@functools.cache
+def _list_terms(size: int, kept: tuple[int, ...]) -> IntArray:
+    """Return the places in a flat matrix of the blocks whose sum is its partial trace."""
+    qubits = count_qubits(size)
+    traced = [qubit for qubit in range(qubits) if qubit not in kept]
+    rows = np.arange(size).reshape([2] * qubits).transpose(*traced, *sorted(kept))
+    rows = rows.reshape(1 << len(traced), -1)
+    return rows[:, :, None] * size + rows[:, None, :]
 
 
 def _symmetrise(x: ComplexArray) -> ComplexArray:
-    return (x + x.conj().mT) * 0.5
+    half = x * 0.5  # a sum near the greatest float would overflow
+    return half + half.conj().mT
 
 
 def _normalise(x: ComplexArray) -> ComplexArray:

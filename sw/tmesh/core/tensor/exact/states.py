@@ -84,6 +84,10 @@ class States(checks.PlainArray):
         shown[key] = new
         seen[key] = shown[key]
 
+    def __mul__(self, other: Any) -> Any:
+        # Python prefers `np.matrix`'s product only to that of a base class.
+        return NotImplemented if isinstance(other, np.matrix) else super().__mul__(other)
+
     def __array_ufunc__(self, ufunc: np.ufunc, method: str, *operands: Any, **options: Any) -> Any:
         is_listed = ufunc in _CARRIERS if method == "__call__" else ufunc.reduce == _SUM
         carries = is_listed and method in ("__call__", "reduce")
@@ -116,9 +120,14 @@ class States(checks.PlainArray):
 class _Real(np.float64):
     """A number with a value, so that ``x / np.trace(x).real`` divides each by its own trace."""
 
+    #: A library that calls the type makes a number that means itself.
+    exact = functools.cached_property(np.float64)
+
 
 class _Complex(np.complex128):
     """Likewise."""
+
+    exact = functools.cached_property(np.complex128)
 
 
 _NUMBERS: dict[type, Any] = {np.float64: _Real, np.complex128: _Complex}
@@ -159,7 +168,8 @@ def has_value(x: Any) -> bool:
     kinds = set(map(type, x))  # a look at each entry would take longer than NumPy's conversion
     if kinds and kinds <= _LISTS:
         return has_value(list(itertools.chain.from_iterable(x)))
-    return not kinds.isdisjoint(_HOLDERS | _LISTS) and any(map(has_value, x))
+    may_hold = any(kind in _HOLDERS or issubclass(kind, list | tuple) for kind in kinds)
+    return may_hold and any(map(has_value, x))
 
 
 def find_exact(x: Any) -> Any:
@@ -238,7 +248,7 @@ def _show(x: Any) -> Any:
 
 def _apply(function: Any, operands: Any, options: dict[str, Any], carries: bool) -> Any:
     """Run `function` on the bits, and on the values too if it `carries` them."""
-    shown = _show(operands)
+    shown, shown_options = _show(operands), {name: _show(x) for name, x in options.items()}
     has_values = carries and any(map(has_value, [*operands, *options.values()]))
 
     def run_on_values(**others: Any) -> Any:
@@ -251,7 +261,7 @@ def _apply(function: Any, operands: Any, options: dict[str, Any], carries: bool)
     exact = None
     if type(target) is States and has_values:  # the values come first, since it may be an operand
         run_on_values(out=(exact := target.exact))
-    result = function(*shown, **{name: _show(x) for name, x in options.items()})
+    result = function(*shown, **shown_options)
     if type(target) is States:
         if exact is not None or (has_value(target) and "where" not in options):
             target[...] = wrap(np.array(target), exact)
@@ -259,19 +269,20 @@ def _apply(function: Any, operands: Any, options: dict[str, Any], carries: bool)
     if target is not None:
         return result
 
+    sources = [*zip((*operands, *options.values()), (*shown, *shown_options.values()), strict=True)]
     if type(result) in _LISTS:
-        return type(result)(_restore(part, operands, shown) for part in result)
-    if (restored := _restore(result, operands, shown)) is not result or not carries:
+        return type(result)(_restore(part, sources) for part in result)
+    if (restored := _restore(result, sources)) is not result or not carries:
         return restored
     if any(result is x for x in shown):  # a positional `out` must keep the bits
         return result
     return wrap(result, run_on_values() if has_values else None)
 
 
-def _restore(result: Any, operands: Any, shown: Any) -> Any:
-    """Return a `result` that is a view of `States` among the `operands` as such."""
+def _restore(result: Any, sources: list[tuple[Any, Any]]) -> Any:
+    """Return a `result` that is a view of `States` as such. `sources` has each with its bits."""
     if type(result) is np.ndarray:
-        for x, plain in zip(operands, shown, strict=True):
+        for x, plain in sources:
             if type(x) is States and (result is plain or np.may_share_memory(result, plain)):
                 return x if result is plain else _wrap_view(result, x)
     return result
