@@ -28,7 +28,7 @@ from tests.compat.beside.missions import draw_mission
 from tests.sources import archive_sources
 from tmesh.support.files import cache_folder
 
-LAST_RELEASE = "c0e38198"
+LAST_RELEASE = "e0526e03"
 
 #: The folders with the packages that a release may have. Releases up to 0.12.0 have only the first.
 HOST_FOLDERS = "sw", "extras/robots", "extras/legacy"
