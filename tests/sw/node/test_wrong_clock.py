@@ -1,10 +1,13 @@
 """One run with a wrong calendar costs no more than that run."""
 
+import asyncio
+import itertools
 import time
 from unittest import mock
 
 import pytest
 
+from tmesh import Transaction
 from tmesh.consensus.finality.slot import Slot
 
 from .swarms import EAST, WEST, decide_all, make_swarm, running, simulated
@@ -47,3 +50,17 @@ async def test_a_wrong_year_ends_only_the_beliefs_with_an_age(tmp_path, date):
                 assert Slot(name) in beliefs
             for name in ("fleeting before", "fleeting during"):
                 assert Slot(name) not in beliefs
+
+
+@simulated
+async def test_a_belief_with_an_age_ends_although_the_calendar_stood_still(tmp_path):
+    """A board without a real-time clock resumes its calendar where the power failed."""
+    folders, landing = make_swarm(tmp_path), Transaction("land", 0.9)
+    with mock.patch.object(time, "time", return_value=TODAY):
+        async with running(folders) as nodes:
+            for node, pad in itertools.product(nodes[1:], ["before", "after"]):
+                node.believe(pad, landing, max_age=600)
+            assert (await nodes[0].decide("before", landing)).commits("land")
+        async with running(folders) as nodes:
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(nodes[0].decide("after", landing), 30)
