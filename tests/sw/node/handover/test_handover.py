@@ -225,3 +225,19 @@ async def test_leavers_wait_a_while_for_a_member_that_knows_only_them(tmp_path):
         async with running(old[3:]) as (straggler,):
             await asyncio.wait_for(straggler.wait(), 10)
     assert Home(old[3]).swarm.generation == 1
+
+
+@simulated
+async def test_the_log_names_only_present_members_and_by_their_agent_numbers(tmp_path, caplog):
+    old = make_swarm(tmp_path)
+    new = [old[0], *make_folders(tmp_path, 1), *old[2:]]
+    async with running([old[0], *old[2:]]) as nodes:
+        await change_members(nodes, new)
+    caplog.set_level("INFO")
+    caplog.clear()
+    async with running([new[0], *new[2:]]):
+        async with running(new[1:2]):
+            await asyncio.sleep(8)
+        await asyncio.sleep(8)
+    lines = {line.partition(":")[0] for line in caplog.messages if line.startswith("peer")}
+    assert lines == {*(f"peer {agent} answers" for agent in range(4)), "peer 1 is lost"}
