@@ -76,7 +76,7 @@ _MEANINGS = {
     Cause.HALTED: "the node has stopped this ledger",
     Cause.NO_FUNDS: "the balance is too low",
     Cause.AMBIGUOUS_ASSET: "several issuers have an asset of this name",
-    Cause.ID_REUSED: "an earlier call had this id, and other arguments",
+    Cause.ID_REUSED: "an earlier call had this id, and other arguments or another key",
 }
 
 _INVALID = frozenset(itertools.takewhile(lambda cause: cause != Cause.RIVAL, Cause))

@@ -145,7 +145,7 @@ class LedgerStore(LogStore, Protocol):
         """Append those `rows` of one block that the member's history lacks."""
 
     def add_signed(self, commits: Iterable[tuple[int, bytes]]) -> None:
-        """Store the nonces and ids of commits that needed the member's signature."""
+        """Store the nonces and ids of commits that needed its signature, or a forerunner's."""
 
     def find_signed(self, nonce: int) -> bytes | None:
         """Return the id of the first such commit with a nonce."""

@@ -205,7 +205,8 @@ class Run:
 
     def make_twin(self, machine: Machine) -> Machine:
         twin = self.make_machine()
-        shutil.copy(machine.folder / "secret.key", twin.folder)
+        for name in "secret.key", "inventory.log":
+            shutil.copy(machine.folder / name, twin.folder)
         twin.card, twin.fault = machine.card, "copy"
         return twin
 

@@ -17,6 +17,7 @@ from tmesh.node.host.runtime import Runtime
 from tmesh.node.host.succession import Succession
 from tmesh.node.host.team_relays import TeamRelays
 from tmesh.node.host.voter import NodeVoter
+from tmesh.node.inventory import update_inventory
 from tmesh.node.ledger.freshness import Surroundings
 from tmesh.node.ledger.service import LedgerPorts, LedgerService
 from tmesh.node.network.envelope import Envelope, Subject
@@ -43,7 +44,11 @@ class Host:
         if home.swarm.genesis.has_ledger:
             send = partial(runtime.send, Subject.LEDGER)
             ports = LedgerPorts(runtime.run, self.act, send, runtime.records, self.stopped)
-            around = Surroundings(runtime.list_neighbours, lambda: self.pulses.find_reachable())
+            around = Surroundings(
+                runtime.list_neighbours,
+                lambda: self.pulses.find_reachable(),
+                lambda team: runtime.membership.heritage.is_ready(team),
+            )
             runtime.ledger = LedgerService(home, stack, ports, around)
             stack.callback(self.stop, None)  # before the ledger's file closes
         self.ledger = runtime.ledger
@@ -57,6 +62,7 @@ class Host:
             self.decisions = Decisions(runtime, self.voter, self.describe)
         self.pulses: Pulses = Pulses(runtime, self.voter)
         self.succession = Succession(runtime, self.certificates, self.pulses, self.voter)
+        update_inventory(home)  # all files exist now, and nothing is signed before `start`
 
     def start(self, messenger: Messenger) -> None:
         """Start the agent, which resumes its journalled decisions, and the periodic upkeep."""

@@ -39,6 +39,8 @@ def back_up_ledger(folder: Path, file: object, force: bool = False) -> None:
         _copy_ledger(home, new, target)
         if not force and target.is_file() and target.stat().st_size:
             _check_continues(new, target)
+        for suffix in "-wal", "-shm", "-journal":  # SQLite would apply them to the new file
+            Path(os.path.realpath(target) + suffix).unlink(missing_ok=True)
 
 
 def _copy_ledger(home: Home, new: Path, target: Path) -> None:

@@ -12,7 +12,7 @@ from typing import Self
 
 from tmesh.consensus.wire.encoding import octets
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, UnknownVersion
-from tmesh.support.files import named, sync_folder
+from tmesh.support.files import named, replacing, sync_folder
 from tmesh.support.locks import lock_file
 
 #: The file begins with this, a salt, and the salt's digest. Each record follows as its length (4
@@ -88,11 +88,9 @@ class Journal:
         Raises ``OSError`` where they cannot be written; the journal is then as before.
         """
         salt = secrets.token_bytes(_SALT)
-        data = MAGIC + salt + _digest(salt, salt)
-        data += b"".join(_frame_record(salt, record) for record in records)
         with named(self.path):
             self._check_open()
-            self._replace(data)
+            self._replace(_encode(salt, records))
         self._salt = salt
 
     def __enter__(self) -> Self:
@@ -189,6 +187,17 @@ def stored(path: Path) -> list[bytes]:
     """
     with named(path):
         return _read(path, path.read_bytes())[1]
+
+
+def write_whole(path: Path, records: Sequence[bytes]) -> None:
+    """Write a journal that nobody has open, in one step. Raises `FileError` if that fails."""
+    with replacing(path) as new:
+        new.write_bytes(_encode(secrets.token_bytes(_SALT), records))
+
+
+def _encode(salt: bytes, records: Sequence[bytes]) -> bytes:
+    head = MAGIC + salt + _digest(salt, salt)
+    return head + b"".join(_frame_record(salt, record) for record in records)
 
 
 def _write(file: int, data: bytes, at: int) -> None:

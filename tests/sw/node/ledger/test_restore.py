@@ -10,9 +10,10 @@ from tests.sw.node.ledger.books import count_credit, make_swarm, running
 from tests.sw.node.ledger.test_calls import expect_refusal
 from tests.sw.node.ledger.test_teams import list_teams, make_teams
 from tests.sw.node.swarms import simulated, split
-from tmesh import InvalidInput, Node, merge
+from tmesh import Client, InvalidInput, Node, merge
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node.home import SWARM, Home
+from tmesh.node.storage.journal import write_whole
 from tmesh.payments import Cause, MayStillCommit, Output, Transfer
 
 
@@ -23,6 +24,11 @@ def restore(folder, backup):
         file.unlink()
     if backup is not None:
         shutil.copy(backup, path)
+
+
+def blank_journal(path):
+    """Put a journal back to its first state, as an old copy of the folder would."""
+    write_whole(path, [])
 
 
 def make_calls(ledger):
@@ -119,8 +125,7 @@ async def test_a_cursor_is_refused_where_a_restore_has_changed_the_history(tmp_p
         await asyncio.sleep(2)
         kept, lost = (row.cursor for row in await node.ledger.history())
     restore(folder, backup)
-    for journal in folder.glob("*.journal"):
-        journal.unlink()
+    blank_journal(Home(folder).journal)
     async with running([folder]) as (node,):
         for _ in ("too short", "as long, but with another commit"):
             with pytest.raises(InvalidInput, match="does not fit"):
@@ -178,3 +183,36 @@ async def test_a_restored_node_does_not_book_the_way_of_its_own_coin_as_a_paymen
             await asyncio.sleep(5)
             rows = await node.ledger.history()
             assert sorted((row.direction, row.amount) for row in rows) == [("in", 5), ("out", 2)]
+
+
+@pytest.mark.parametrize("earlier", ["a plain copy", "only its log", "a link to a plain copy"])
+@simulated
+async def test_a_backup_over_an_earlier_copy_reads_back_whole(tmp_path, earlier):
+    (folder,), copies = make_swarm(tmp_path, 1), tmp_path / "copies"
+    copies.mkdir()
+    async with running([folder]) as (node,):
+        receipts = [await node.ledger.issue(1, "credit")]
+        for path in folder.glob("*.ledger*"):
+            shutil.copy(path, copies)
+        receipts += [await node.ledger.issue(1, "credit") for _ in range(9)]
+    backup = copies / Home(folder).ledger.name
+    if earlier == "only its log":
+        backup.unlink()
+    elif earlier == "a link to a plain copy":
+        (tmp_path / "link").symlink_to(backup)
+    Client(folder).ledger.backup(tmp_path / "link" if "link" in earlier else backup)
+    assert merge(backup, folder / SWARM).sound == {receipt.id for receipt in receipts}
+
+
+@simulated
+async def test_rare_payments_leave_the_ledgers_file_alone_and_survive_a_kill(tmp_path):
+    (folder,), receipts = make_swarm(tmp_path, 1, ledger=2), []
+    async with running([folder]) as (node,):
+        size = node.status()["ledger"]["file_bytes"]
+        for _ in range(4):
+            receipts.append(await node.ledger.issue(1, "credit"))
+            await asyncio.sleep(65)
+        assert node.status()["ledger"]["file_bytes"] == size
+        shutil.copytree(folder, tmp_path / "killed", ignore=shutil.ignore_patterns("*.sock"))
+    async with Node(tmp_path / "killed") as node:
+        assert [row.id for row in await node.ledger.history()] == [each.id for each in receipts]

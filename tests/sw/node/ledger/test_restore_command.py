@@ -10,9 +10,10 @@ import pytest
 from tests.sw.node.handover.test_handover import certify_offline
 from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
 from tests.sw.node.ledger.test_damage import flip_bit
-from tests.sw.node.ledger.test_restore import restore
+from tests.sw.node.ledger.test_restore import blank_journal, restore
 from tests.sw.node.swarms import make_folders, read_cards, simulated
 from tmesh import Client, InvalidInput, Node, merge
+from tmesh.cli import main
 from tmesh.consensus.wire import Signer
 from tmesh.node.home import SWARM, Home
 from tmesh.node.ledger.service import LedgerService
@@ -48,10 +49,8 @@ async def test_a_restore_keeps_the_newer_blocks_and_calls_of_the_old_file(tmp_pa
 
 
 @simulated
-async def test_only_force_lets_a_node_go_on_without_the_blocks_that_it_has_finished(
-    tmp_path, caplog
-):
-    (folder,), backup, lost = await pay_after_a_backup(tmp_path, 1)
+async def test_a_node_never_goes_on_without_the_blocks_that_it_has_finished(tmp_path, caplog):
+    (folder,), backup, _ = await pay_after_a_backup(tmp_path, 1)
     restore(folder, None)
     assert Client(folder).ledger.restore(backup) == {"": 1}
     assert "lacks 1 finished slots" in caplog.text
@@ -60,12 +59,22 @@ async def test_only_force_lets_a_node_go_on_without_the_blocks_that_it_has_finis
         assert read_state(node)["lag"] == 1
         with pytest.raises(MayStillCommit):
             await node.ledger.issue(1, "credit", timeout=10)
-    Client(folder).ledger.restore(backup, force=True)
-    assert "a coin may now be paid twice" in caplog.text
-    async with running([folder]) as (node,):
-        assert (await node.ledger.issue(1, "credit", timeout=10)).height == lost.height
-        with pytest.raises(InvalidInput, match="another block in its slot"):
-            await node.ledger.deposit(lost)
+    assert main(["ledger", "restore", str(folder), str(backup), "--force"]) == 2
+
+
+@simulated
+async def test_three_restored_nodes_wait_for_the_member_that_has_the_later_blocks(tmp_path):
+    folders, backup, rent = await pay_after_a_backup(tmp_path)
+    for folder in folders[:3]:
+        restore(folder, None)
+        Client(folder).ledger.restore(backup)
+    async with running(folders[:3]) as nodes:
+        with pytest.raises(MayStillCommit):
+            await nodes[0].ledger.pay(100, "credit", 1, timeout=10)
+        async with running(folders[3:]) as returned:
+            assert (await nodes[0].ledger.pay(70, "credit", 2)).height == rent.height + 1
+            assert await count_credit(nodes + returned) == [0, 0, 70, 30]
+            assert not any(read_state(node)["halted"] for node in nodes + returned)
 
 
 @simulated
@@ -77,7 +86,7 @@ async def test_the_count_of_finished_slots_outlasts_changes_of_members(tmp_path)
         async with running(folders[:1]) as (node,):
             assert read_state(node)["lag"] == 1
         restore(folders[0], backup)
-        Home(folders[0]).find_journal(Home(folders[0]).swarm.geneses[0]).unlink(missing_ok=True)
+        blank_journal(Home(folders[0]).find_journal(Home(folders[0]).swarm.geneses[0]))
     assert not list(folders[0].glob("seals/*/*.seal"))
 
 
@@ -157,7 +166,7 @@ async def test_a_refused_restore_leaves_the_folder_as_it_was(tmp_path):
 
 @simulated
 async def test_a_waiting_transfer_is_withdrawn_once_its_id_turns_out_to_be_paid(tmp_path):
-    """The journal is lost too, and the only neighbour lags, so the node signs a second transfer."""
+    """The journal is old too, and the only neighbour lags, so the node signs a second transfer."""
     folders, backup = make_swarm(tmp_path, ledger=2), tmp_path / "backup"
     async with running(folders) as nodes:
         await nodes[0].ledger.issue(40, "credit")
@@ -168,7 +177,7 @@ async def test_a_waiting_transfer_is_withdrawn_once_its_id_turns_out_to_be_paid(
         first = await nodes[0].ledger.pay(30, "credit", 2, id="rent")
         await asyncio.sleep(1)
     restore(folders[0], backup)
-    Home(folders[0]).journal.unlink()
+    blank_journal(Home(folders[0]).journal)
     async with running([folders[0], folders[3]]) as (payer, _):
         call = asyncio.create_task(payer.ledger.pay(30, "credit", 2, id="rent"))
         await asyncio.sleep(5)
@@ -206,20 +215,11 @@ async def test_an_old_file_that_cannot_be_opened_stays(tmp_path, caplog):
 
 
 @simulated
-async def test_the_old_files_count_stays_if_the_journal_is_lost(tmp_path):
+async def test_the_old_files_count_stays_if_the_journal_is_old(tmp_path):
     (folder,), backup, _ = await pay_after_a_backup(tmp_path, 1)
-    Home(folder).journal.unlink()
+    blank_journal(Home(folder).journal)
     flip_bit(folder, "items", 4)
     assert Client(folder).ledger.restore(backup) == {"": 1}
     async with running([folder]) as (node,):
         with pytest.raises(MayStillCommit):
             await node.ledger.issue(1, "credit", timeout=10)
-
-
-@simulated
-async def test_force_forgets_no_block_of_earlier_members(tmp_path):
-    folders, backup, _ = await pay_after_a_backup(tmp_path)
-    certify_offline(folders, folders, None)
-    restore(folders[0], None)
-    with pytest.raises(InvalidInput, match="before the last change of members"):
-        Client(folders[0]).ledger.restore(backup, force=True)
