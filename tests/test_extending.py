@@ -32,13 +32,12 @@ class DepthTrial(Trial):
 """
 
 NODE = """
-import asyncio, pathlib, tmesh
-from tmesh.node.control import Control
+import asyncio, tmesh
 from tmesh.cli import main
 main("node init robot --address 127.0.0.1:{}".split())
 main("genesis robot/member.json --output robot/swarm.json".split())
 async def decide():
-    async with tmesh.Node("robot") as node, Control(node, pathlib.Path("robot")):
+    async with tmesh.Node("robot") as node:
         await asyncio.to_thread(main, "node decide robot lake --kind depth 4.2".split())
 asyncio.run(decide())
 """

@@ -1,7 +1,7 @@
 """`tmesh ledger`: its list of commands, and those that move coins through a running node."""
 
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated
 
 import typer
 
@@ -20,6 +20,7 @@ from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson
 from tmesh.cli.outputs import RECEIPT, check_proof_file
 from tmesh.cli.quick_command import QuickCommand
+from tmesh.node.ledger.commands import IssueCall, Order, PayCall, PayManyCall
 from tmesh.support.errors import InvalidInput
 
 Amount = Annotated[str, typer.Argument(help="A positive whole number.")]
@@ -65,8 +66,8 @@ def issue(
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
-    _send_order("issue", order, folder, call_id, timeout, receipt, as_json)
+    order = IssueCall(parse_amount(amount), asset, to, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
 @ledger.command(cls=AmountCommand)
@@ -87,8 +88,8 @@ def pay(
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
-    _send_order("pay", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+    order = PayCall(parse_amount(amount), asset, to, issuer, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
 @ledger.command(cls=QuickCommand)
@@ -111,24 +112,16 @@ def pay_many(
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"payees": list(map(parse_share, payees)), "asset": asset, "memo": memo, "team": team}
-    _send_order("pay_many", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+    order = PayManyCall(list(map(parse_share, payees)), asset, issuer, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
-def _send_order(
-    call: Literal["issue", "pay", "pay_many"],
-    order: dict[str, Any],
-    folder: Path,
-    call_id: str | None,
-    timeout: float,
-    receipt: Path | None,
-    as_json: bool,
-) -> None:
+def _send_order(order: Order, folder: Path, receipt: Path | None, as_json: bool) -> None:
     from tmesh.node.ledger.requests import LedgerRequests, choose_id
 
     check_proof_file(RECEIPT, receipt)
-    with expect_commit(call_id := choose_id(call_id), as_json):
-        commit = LedgerRequests(folder).send_order(call, id=call_id, timeout=timeout, **order)
+    with expect_commit(call_id := choose_id(order.id), as_json):
+        commit = LedgerRequests(folder).transfer(order._replace(id=call_id))
         keep_success()
     report_commit(commit, folder, receipt, as_json)
 

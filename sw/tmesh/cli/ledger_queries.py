@@ -17,6 +17,7 @@ from tmesh.cli.ledger_options import (
 from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson, print_warning
 from tmesh.cli.outputs import RECEIPT, check_proof_file
+from tmesh.node.ledger import commands
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import format_json
 
@@ -52,7 +53,7 @@ def balance(
     """Print the node's total of each asset."""
     from tmesh.node.ledger.requests import LedgerRequests
 
-    reply = LedgerRequests(folder).list_owned("balance", owner, asset, issuer)
+    reply = LedgerRequests(folder).ask(commands.BalanceCall(owner, asset, issuer))
     _print_owned(reply, "balance", folder, as_json, heights)
 
 
@@ -62,7 +63,7 @@ def coins(
     """Print each of the node's unspent outputs, with its id."""
     from tmesh.node.ledger.requests import LedgerRequests
 
-    reply = LedgerRequests(folder).list_owned("coins", owner)
+    reply = LedgerRequests(folder).ask(commands.CoinsCall(owner))
     _print_owned(reply, "coins", folder, as_json, heights)
 
 
@@ -80,7 +81,7 @@ def history(
 
     while limit != 0 and not is_output_lost():
         wanted = min(limit or _PAGE_ROWS, _PAGE_ROWS)
-        reply = LedgerRequests(folder).ask("ledger", {"history": {"after": after, "limit": wanted}})
+        reply = LedgerRequests(folder).ask(commands.HistoryCall(after, wanted))
         labels = KeyLabels.of_folder(folder)
         for row in reply["history"]:
             print_row(row, labels, as_json)
@@ -129,12 +130,12 @@ def lookup(
 
     The exit status is 0 for a commit, 124 if it may still commit, and 1 if it cannot.
     """
-    from tmesh.node.ledger.requests import LedgerRequests
+    from tmesh.node.ledger.requests import LedgerRequests, check_id
 
     check_proof_file(RECEIPT, receipt)
     with expect_commit(call_id, as_json):
-        commit = LedgerRequests(folder).look_up(call_id)
-    if commit is None:
+        commit = LedgerRequests(folder).ask(commands.LookupCall(check_id(call_id)))
+    if commit["receipt"] is None:
         reason = f"no call of this node with the id {call_id} has paid, and none is in doubt"
         raise Unmet(f"{reason}; for a transfer's id, use `tmesh ledger receipt`", {"receipt": None})
     keep_success()
@@ -159,7 +160,7 @@ def receipt(
     if not _TRANSFER_ID.fullmatch(transfer):
         advice = "for the --id of a call, use `tmesh ledger lookup`"
         raise InvalidInput(f"transfer: its id has 16 to 64 hexadecimal digits; {advice}")
-    commit = LedgerRequests(folder).ask("ledger", {"receipt": {"id": transfer}})
+    commit = LedgerRequests(folder).ask(commands.ReceiptCall(transfer))
     if commit["receipt"] is None:
         raise Unmet(f"the node knows no commit of {transfer}", {"receipt": None})
     report_commit(commit, folder, receipt, as_json)

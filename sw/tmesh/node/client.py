@@ -19,7 +19,8 @@ from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
-from tmesh.node.connection import RESTART_SECONDS, RETRY_SECONDS, stream_replies
+from tmesh.node import commands
+from tmesh.node.connection import RESTART_SECONDS, RETRY_SECONDS, describe_command, stream_replies
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.ledger.client import LedgerClient
 from tmesh.node.replies import parse_certificate, parse_provisional
@@ -38,7 +39,7 @@ STATUS_SECONDS = 1.0
 
 
 class Client:
-    """A blocking client of the node that `tmesh node start` runs in a folder::
+    """A blocking client of the node that runs in a folder::
 
         certificate = tmesh.Client("robot").decide("landing pad 3", {"east": 0.7, "west": 0.3})
 
@@ -57,11 +58,11 @@ class Client:
     @property
     def ledger(self) -> LedgerClient:
         """The swarm's ledger: `issue`, `pay`, `balance`, `history` and further calls."""
-        return LedgerClient(self.folder, self._timeout)
+        return LedgerClient(self, self._timeout)
 
     def status(self) -> dict[str, Any]:
         """Return the node's peers, its open and final decisions, and its counters."""
-        return self._call("status")
+        return self._call(commands.StatusCommand())
 
     def believe(
         self,
@@ -74,15 +75,15 @@ class Client:
         """Store default evidence for `resource`.
 
         The node submits it whenever another member opens a slot of that resource. If `evidence` is
-        None, the node abstains at once in each such slot. The belief ends after `max_age` seconds,
-        and covers only `numbers`.
+        None, the node abstains at once in each such slot. The belief ends after `max_age` seconds
+        or at a restart before that, and covers only `numbers`.
         """
         limits = describe_limits(max_age, numbers)
-        self._call("believe", resource=resource, **describe_evidence(evidence), **limits)
+        self._call(commands.BelieveCommand(resource, describe_evidence(evidence), **limits))
 
     def forget(self, resource: str) -> None:
         """Delete the default evidence that `believe` stored for a resource."""
-        self._call("forget", resource=resource)
+        self._call(commands.ForgetCommand(resource))
 
     def decide(
         self,
@@ -100,10 +101,8 @@ class Client:
         caller = (
             self if timeout is None else Client(self.folder, checks.positive("timeout", timeout))
         )
-        slot: dict[str, Any] = {"resource": resource, "number": number}
-        if number != "next":
-            slot = _name_slot(resource, number)
-        reply = caller._call("decide", **slot, **describe_evidence(evidence))
+        number = number if number == "next" else _check_number(number)
+        reply = caller._call(commands.DecideCommand(resource, describe_evidence(evidence), number))
         return parse_certificate(reply, evidence)
 
     def certify_frames(
@@ -121,8 +120,9 @@ class Client:
         check_links(evidence)
         seconds = self._timeout if timeout is None else checks.positive("timeout", timeout)
         caller = Client(self.folder, None if seconds is None else seconds + RESTART_SECONDS)
-        fields = _name_slot(resource, number) | describe_evidence(evidence)
-        return TeamFrames.from_dict(caller._call("certify_frames", **fields, timeout=seconds))
+        links = describe_evidence(evidence)
+        command = commands.CertifyFramesCommand(links, _check_number(number), resource, seconds)
+        return TeamFrames.from_dict(caller._call(command))
 
     def glue(
         self,
@@ -133,24 +133,20 @@ class Client:
         resilience: int = 0,
     ) -> GluedFrames:
         """Glue all certificates of a round that the node holds by now; see `tmesh.glue`."""
-        reply = self._call(
-            "glue",
-            **_name_slot(resource, number),
-            tolerance_degrees=check_tolerance(tolerance_degrees),
-            resilience=checks.integer("resilience", resilience),
-        )
+        limits = check_tolerance(tolerance_degrees), checks.integer("resilience", resilience)
+        reply = self._call(commands.GlueCommand(_check_number(number), resource, *limits))
         return GluedFrames.from_dict(reply)
 
     def final(self, resource: str, number: int = 0) -> Certificate:
         """Wait for a slot's certificate. The call submits neither evidence nor an abstention."""
-        return parse_certificate(self._call("final", **_name_slot(resource, number)))
+        return parse_certificate(self._call(commands.FinalCommand(resource, _check_number(number))))
 
     def provisional(self, resource: str, number: int = 0) -> Provisional | Certificate:
         """Return a slot's provisional value: the fusion of the evidence that the node has so far.
 
         If the slot is already final, return its certificate instead.
         """
-        reply = self._call("provisional", **_name_slot(resource, number))
+        reply = self._call(commands.ProvisionalCommand(resource, _check_number(number)))
         return parse_certificate(reply) if reply["final"] else parse_provisional(reply)
 
     def stream(
@@ -164,14 +160,15 @@ class Client:
     ) -> ClientStream:
         """Start a stream, as `tmesh.Node.stream` does. It goes on across a change of members."""
         name = StreamName.of(resource, hertz)
-        arguments = {"resource": resource, "hertz": float(hertz)}
-        arguments["max_age"] = max_age = check_max_age(name, max_age)
+        command = commands.TrackCommand(
+            resource, float(hertz), max_age := check_max_age(name, max_age)
+        )
         recorder = None if record is None else Recorder(record, record_bytes)
-        return ClientStream(name, partial(self._stream, "track", **arguments), recorder, max_age)
+        return ClientStream(name, partial(self._stream, command), recorder, max_age)
 
     def questions(self) -> Iterator[Inquiry]:
         """Yield each slot that another member opens while the node has no evidence for it."""
-        for reply in self._stream("questions"):
+        for reply in self._stream(commands.QuestionsCommand()):
             yield Inquiry(reply["resource"], reply["number"], reply["kind"], tuple(reply["labels"]))
 
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
@@ -179,8 +176,10 @@ class Client:
 
         None abstains. Returns False if the node knows that it is too late; see `Node.answer`.
         """
-        reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
-        return not reply["late"]
+        command = commands.AnswerCommand(
+            resource, describe_evidence(evidence), _check_number(number)
+        )
+        return not self._call(command)["late"]
 
     def amend(self, swarm: str, *, warn: Callable[[str], object] | None = None) -> None:
         """Approve a change of the swarm's members, and wait until the swarm has decided on it.
@@ -193,7 +192,7 @@ class Client:
         patient = Client(self.folder, self._timeout and self._timeout + RESTART_SECONDS)
         connections: list[socket.socket] = []
         is_reviewed = False
-        replies = patient._stream("amend", connections.append, swarm=swarm, warn_first=True)
+        replies = patient._stream(commands.AmendCommand(swarm, warn_first=True), connections.append)
         try:
             while "successor" not in (reply := next(replies)):
                 for warning in () if is_reviewed else reply["warnings"]:
@@ -211,7 +210,7 @@ class Client:
 
     def watch(self) -> Iterator[Certificate]:
         """Yield each certificate that the node obtains from now on."""
-        yield from map(parse_certificate, self._stream("watch"))
+        yield from map(parse_certificate, self._stream(commands.WatchCommand()))
 
     def _await_swarm(self, swarm_id: str) -> None:
         """Wait until the node has restarted as part of the new swarm `swarm_id`.
@@ -226,16 +225,14 @@ class Client:
                     return
             time.sleep(RETRY_SECONDS)
 
-    def _call(self, command: str, **arguments: object) -> dict[str, Any]:
-        with contextlib.closing(self._stream(command, **arguments)) as replies:
+    def _call(self, command: commands.Command) -> dict[str, Any]:
+        with contextlib.closing(self._stream(command)) as replies:
             return next(replies)
 
     def _stream(
         self,
-        command: str,
+        command: commands.Command,
         on_connection: Callable[[socket.socket], None] = lambda connection: None,
-        /,
-        **arguments: object,
     ) -> Generator[dict[str, Any]]:
         """Send a command to the node, pass the connection to a callback, and yield the replies.
 
@@ -243,14 +240,12 @@ class Client:
         renumber the agents. A restart therefore raises `LinkError` if the command's evidence refers
         to agents by number.
         """
+        line = describe_command(command)
+        may_repeat = not any(map(uses_agent_numbers, line.values()))
         return stream_replies(
-            self.folder,
-            {command: arguments},
-            self._timeout,
-            on_connection,
-            may_repeat=not uses_agent_numbers(arguments),
+            self.folder, line, self._timeout, on_connection, may_repeat=may_repeat
         )
 
 
-def _name_slot(resource: str, number: int) -> dict[str, Any]:
-    return {"resource": resource, "number": checks.integer("number", number)}
+def _check_number(number: int) -> int:
+    return checks.integer("number", number)

@@ -1,47 +1,30 @@
-"""The arguments of the control socket's commands: which are refused, and which have no effect."""
+"""The arguments of the control socket's commands: reads them, and warns of the unused ones."""
 
 import difflib
-import itertools
 import json
 from collections import Counter
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Mapping
+from typing import Any, cast, get_args
 
-from tmesh.node.ledger.server import LEDGER_ARGUMENTS
+from tmesh.node.commands import BelieveCommand, CertifyFramesCommand, Command, UpdateCommand
+from tmesh.node.connection import name_command
+from tmesh.node.ledger.commands import LedgerCall
 from tmesh.node.storage.beliefs import parse_numbers
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
-_EVIDENCE_OPTIONS = ("kind", "tolerance_degrees", "frames", "one_sided")
+#: The record of each command, and of each call of the ledger, by its name.
+COMMANDS = {name_command(record): record for record in get_args(Command.__value__)}
+LEDGER_CALLS = {name_command(record): record for record in get_args(LedgerCall.__value__)}
 
-#: The required and the optional arguments of each command. Of several in a line, the first runs.
-ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
-    "track": (("resource", "hertz"), ("max_age", "evidence", "time", *_EVIDENCE_OPTIONS)),
-    "status": ((), ()),
-    "believe": (("resource", "evidence"), ("max_age", "numbers", *_EVIDENCE_OPTIONS)),
-    "forget": (("resource",), ()),
-    "decide": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
-    "answer": (("resource", "evidence"), ("number", *_EVIDENCE_OPTIONS)),
-    "final": (("resource",), ("number",)),
-    "provisional": (("resource",), ("number",)),
-    "amend": (("swarm",), ("warn_first",)),
-    "watch": ((), ()),
-    "questions": ((), ()),
-    "certify_frames": (
-        ("evidence",),
-        ("number", "resource", "timeout", "tolerance_degrees", "one_sided"),
-    ),
-    "glue": ((), ("number", "resource", "tolerance_degrees", "resilience")),
-}
+_EVIDENCE_OPTIONS = ("kind", "frames", "tolerance_degrees", "one_sided")
 
-#: This command checks its own arguments. Beside another one, its key is a client's extra data,
-#: unless it holds a call.
+#: This command holds one call. Beside another command, its key is a client's extra data, unless it
+#: holds a call.
 _LEDGER = "ledger"
 
-_LEDGER_CALLS = set(LEDGER_ARGUMENTS)
-
 #: Beside `ledger`, these keys are misplaced. Beside another command, they are extra data.
-_LEDGER_KEYS = _LEDGER_CALLS.union(*itertools.chain(*LEDGER_ARGUMENTS.values()))
+_LEDGER_KEYS = set(LEDGER_CALLS).union(*(record._fields for record in LEDGER_CALLS.values()))
 
 #: The options of evidence that only some kinds have.
 _KINDS_BY_OPTION = {
@@ -50,8 +33,8 @@ _KINDS_BY_OPTION = {
 }
 
 #: The keys that a client could take for an argument. All others are its extra data.
-_ALL_ARGUMENTS = {key for keys in ARGUMENTS.values() for key in keys[0] + keys[1]}
-_ALL_ARGUMENTS |= {"release", "num", "slot"}
+_ALL_ARGUMENTS = {key for record in COMMANDS.values() for key in record._fields}
+_ALL_ARGUMENTS |= {*_EVIDENCE_OPTIONS, "release", "num", "slot"}
 
 
 def parse_line(
@@ -67,7 +50,7 @@ def parse_line(
 def parse_update(line: bytes) -> dict[str, Any]:
     """Parse a further line of the command `track`, which holds evidence."""
     fields = parse_line(line)
-    _check_keys("track", fields, ("evidence",), ("time", *_EVIDENCE_OPTIONS))
+    _check_keys("track", fields, UpdateCommand)
     return fields
 
 
@@ -76,24 +59,50 @@ def check_arguments(command: object) -> None:
 
     A misspelt `number` would decide slot 0 for good. Other keys pass, as clients' extra data.
     """
-    if not isinstance(command, dict) or not command.keys() & {*ARGUMENTS, _LEDGER}:
-        known = ", ".join([*ARGUMENTS, _LEDGER])
+    if not isinstance(command, dict) or not command.keys() & {*COMMANDS, _LEDGER}:
+        known = ", ".join([*COMMANDS, _LEDGER])
         raise InvalidInput(f"control: this command is unknown; use {known}")
-    for name in command.keys() & ARGUMENTS.keys():
-        _check_keys(name, command[name], *ARGUMENTS[name])
+    for name in command.keys() & COMMANDS.keys():
+        _check_keys(name, command[name], COMMANDS[name])
 
 
-def _check_keys(
-    name: str, fields: object, required: tuple[str, ...], optional: tuple[str, ...]
-) -> None:
-    given = fields if isinstance(fields, dict) else {}
-    known = *required, *optional, "number"  # in `believe`, it is no misspelt `numbers`
+def read_command(command: dict[str, Any]) -> Command | None:
+    """Return the record of the command that a checked line runs, or None for `ledger`."""
+    if (name := _choose_command(command)) == _LEDGER:
+        return None
+    record, fields = COMMANDS[name], command[name] if isinstance(command[name], dict) else {}
+    given = {key: fields[key] for key in record._fields if key in fields}
+    if not all(isinstance(given.get(key, ""), str) for key in ("resource", "swarm")):
+        raise InvalidInput("control: `resource` and `swarm` must be text")
+    return cast(Command, record(**given | ({"evidence": fields} if "evidence" in given else {})))
+
+
+def read_ledger_call(call: object) -> LedgerCall:
+    """Return the record of a call. An ignored argument could cost money, so none passes."""
+    if not isinstance(call, dict) or len(call) != 1 or not call.keys() <= LEDGER_CALLS.keys():
+        raise InvalidInput(f"ledger: give exactly one call of {', '.join(LEDGER_CALLS)}")
+    ((name, arguments),) = call.items()
+    if not isinstance(arguments, dict):
+        raise InvalidInput(f"{name}: its arguments must be an object")
+    record = LEDGER_CALLS[name]
+    if unknown := [key for key in arguments if key not in record._fields]:
+        known = ", ".join(record._fields)
+        raise InvalidInput(f"{name}: {unknown[0][:40]!r} is no argument; it takes {known}")
+    _check_keys(name, arguments, record)
+    return cast(LedgerCall, record(**arguments))
+
+
+def _list_arguments(record: Any) -> list[str]:
+    options = _EVIDENCE_OPTIONS[2:] if record is CertifyFramesCommand else _EVIDENCE_OPTIONS
+    return [*record._fields, *(options if "evidence" in record._fields else ())]
+
+
+def _check_keys(name: str, fields: object, record: Any) -> None:
+    given, known = fields if isinstance(fields, dict) else {}, _list_arguments(record)
     unknown_keys = {key.casefold(): key for key in given if key not in known}
-    for key in required + optional:
-        if key in required and key not in given:
+    for key in (key for key in known if key not in given):
+        if key in record._fields and key not in record._field_defaults:
             raise InvalidInput(f"{name}: `{key}` is missing")
-        if key in given or not unknown_keys:
-            continue
         if near := difflib.get_close_matches(key, unknown_keys, cutoff=0.68):
             typed = unknown_keys[near[0]]
             raise InvalidInput(f"{name}: {typed!r} is no argument; did you mean `{key}`?")
@@ -101,18 +110,18 @@ def _check_keys(
 
 def _choose_command(command: dict[str, Any]) -> str:
     """Name the one command that a checked line runs."""
-    return next(name for name in (*ARGUMENTS, _LEDGER) if name in command)
+    return next(name for name in (*COMMANDS, _LEDGER) if name in command)
 
 
-def read_belief_numbers(fields: dict[str, Any]) -> range | None:
-    """Return the numbers that the command `believe` covers, or None for its default."""
-    if _has_single_number(fields):
-        number = checks.integer("number", fields["number"], 0)
+def read_belief_numbers(command: BelieveCommand) -> range | None:
+    """Return the numbers that a belief covers, or None for its default."""
+    if _has_single_number(command.evidence):
+        number = checks.integer("number", command.number, 0)
         return range(number, number + 1)
-    return parse_numbers(fields.get("numbers"))
+    return parse_numbers(command.numbers)
 
 
-def _has_single_number(fields: dict[str, Any]) -> bool:
+def _has_single_number(fields: Mapping[str, Any]) -> bool:
     """Tell whether `believe` honours `number`. A belief of another kind covers all numbers."""
     is_only_limit = fields.get("number") is not None and fields.get("numbers") is None
     return is_only_limit and fields.get("kind") == "transaction"
@@ -155,8 +164,8 @@ def warn_of_unused(command: dict[str, Any], line: bytes = b"{}") -> list[str]:
 
 def _is_command(key: str, value: object) -> bool:
     if key == _LEDGER:
-        return isinstance(value, dict) and not _LEDGER_CALLS.isdisjoint(value)
-    return key in ARGUMENTS
+        return isinstance(value, dict) and not LEDGER_CALLS.keys().isdisjoint(value)
+    return key in COMMANDS
 
 
 def _find_repeated_keys(line: bytes) -> set[str]:
@@ -175,12 +184,11 @@ def _is_used(name: str, key: str, fields: dict[str, Any]) -> bool:
         return _has_single_number(fields)
     if (name, key) == ("certify_frames", "kind"):
         return bool(fields[key] == "frames")
-    required, optional = ARGUMENTS[name]
-    if key not in required + optional:
+    if key not in (known := _list_arguments(COMMANDS[name])):
         return False
     if name == "track" and "evidence" not in fields:
         return key not in ("time", *_EVIDENCE_OPTIONS)
-    if key in _KINDS_BY_OPTION and "kind" in optional:
+    if key in _KINDS_BY_OPTION and "kind" in known:
         return fields.get("kind") in _KINDS_BY_OPTION[key]
     return True
 

@@ -16,7 +16,6 @@ from tests.compat.checks.records import check_stored_value
 from tests.sw.node.links import find_free_port
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.consensus.finality import Certificate
-from tmesh.node.control import Control
 from tmesh.node.members import Member, Swarm
 
 
@@ -39,10 +38,7 @@ def move_to_free_ports(swarm: str = "testnet") -> list[Path]:
 @contextlib.asynccontextmanager
 async def run_nodes(folders: list[Path]) -> AsyncIterator[list[tmesh.Node]]:
     async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
-        nodes = [await stack.enter_async_context(tmesh.Node(folder)) for folder in folders]
-        for node, folder in zip(nodes, folders, strict=True):
-            await stack.enter_async_context(Control(node, folder))
-        yield nodes
+        yield [await stack.enter_async_context(tmesh.Node(folder)) for folder in folders]
 
 
 async def ask_socket(folder: Path, command: str, **arguments: object) -> Any:

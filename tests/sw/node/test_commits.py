@@ -14,7 +14,6 @@ from tmesh.cli import main
 from tmesh.consensus.finality.rules import Act
 from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import KINDS, Ruling, Value
-from tmesh.node.control import Control
 from tmesh.node.replies import describe_result, parse_certificate
 from tmesh.node.result_text import format_label, format_ruling, format_slot
 
@@ -175,7 +174,7 @@ async def test_the_socket_honours_an_argument_or_warns(tmp_path):
     folders = make_swarm(tmp_path, 2)
     payment = {"resource": "coin", "kind": "transaction", "evidence": vars(PAY)}
     choice = {"resource": "pad", "evidence": "east"}
-    async with running(folders) as nodes, Control(nodes[0], folders[0]):
+    async with running(folders) as nodes:
         assert await send_command(folders[0], believe={**payment, "number": 1, "id": 7}) == {}
         assert (await nodes[1].decide("coin", None, 1)).commits(NAME)
         ignored = {

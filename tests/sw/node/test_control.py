@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 import logging
+import re
 import socket
 import subprocess
 import threading
@@ -21,8 +22,9 @@ from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
 from tmesh.fusion import fallback
 from tmesh.node import service
-from tmesh.node.connection import open_socket_address
+from tmesh.node.connection import open_socket_address, stream_replies
 from tmesh.node.control import Control
+from tmesh.node.control_arguments import COMMANDS, LEDGER_CALLS
 from tmesh.node.home import SETTINGS, Home
 from tmesh.support.errors import FileError, InvalidInput, LinkError
 
@@ -58,6 +60,11 @@ def serving(folders):
             ended.set()
 
 
+def send_line(folder, line):
+    with contextlib.closing(stream_replies(folder, line, PATIENCE)) as replies:
+        return next(replies)
+
+
 @pytest.fixture
 def run_command(capsys):
     def run(*words, status=0):
@@ -87,9 +94,9 @@ def test_commands_decide_every_kind_and_verify_it(tmp_path, run_command):
         blind = run_command("node", "decide", second, "wind", "--abstain", "--frames", frames).out
         forgetful = clients[1].decide("wind", tmesh.Direction([1, 0, 0]))
         with pytest.raises(InvalidInput, match="did you mean `number`"):
-            clients[0]._call("decide", resource="pad", evidence="east", numbr=1)
+            send_line(first, {"decide": {"resource": "pad", "evidence": "east", "numbr": 1}})
         with pytest.raises(InvalidInput, match="`evidence` is missing"):
-            clients[0]._call("decide", resource="pad")
+            send_line(first, {"decide": {"resource": "pad"}})
     assert np.array(blind.split(), float) == pytest.approx([1, 0, 0], abs=2e-3)
     assert "in their common frame" in forgetful.warnings[0]
     assert np.array(wind.split(), float) == pytest.approx([0, 1, 0], abs=2e-3)
@@ -282,3 +289,31 @@ def test_amend_does_not_wait_for_a_status_that_never_comes(tmp_path, monkeypatch
                 with contextlib.suppress(BrokenPipeError):  # the client may have lost patience
                     connection.sendall(reply or b"")
             assert call.result(PATIENCE) is None
+
+
+@pytest.mark.parametrize("size", [1 << 20, 1 << 22])
+def test_a_line_past_the_limit_is_told_that_limit(tmp_path, size):
+    folders = make_swarm(tmp_path, 1)
+    with serving(folders) as (client,):
+        with pytest.raises(InvalidInput, match="a line has at most 1 MiB"):
+            client.forget("x" * size)
+        with socket.socket(socket.AF_UNIX) as caller, caller.makefile() as replies:
+            with open_socket_address(folders[0]) as address:
+                caller.connect(address)
+            with contextlib.suppress(ConnectionError):
+                caller.sendall(b'{"track": {"resource": "a", "hertz": 1}}\n' + b" " * (size + 1))
+            errors = (reply["error"] for reply in map(json.loads, replies) if "error" in reply)
+            assert next(errors) == "control: a line has at most 1 MiB"
+        assert client.status()["agent"] == 0
+
+
+def test_the_manual_names_each_argument_of_each_record():
+    page = (EXAMPLE.parents[2] / "docs/socket.md").read_text(encoding="utf-8")
+    commands, _, ledger = page.partition("## Ledger")
+    for text, records in (commands, COMMANDS), (ledger, LEDGER_CALLS):
+        for name, record in records.items():
+            row = re.search(rf"^\| [^|]*`{name}`[^|]*\|([^|]*)\|", text, re.MULTILINE)[1]
+            shown = set(re.findall(r"\w+", row))
+            if "those of `pay`" in row:
+                shown.update(LEDGER_CALLS["pay"]._fields)
+            assert shown >= set(record._fields) - ({"time"} if name == "track" else set()), name

@@ -25,14 +25,13 @@ import asyncio, socket, sys
 from pathlib import Path
 from tmesh import Node
 from tmesh.cli import app
-from tmesh.node.control import Control
 from tmesh.node.members import Swarm
 
 def run(line):
     assert not app(line.split(), standalone_mode=False), line
 
 async def serve(*lines):
-    async with Node("a") as node, Control(node, Path("a")):
+    async with Node("a") as node:
         for line in lines:
             await asyncio.to_thread(run, line)
         assert (await node.final("pad")).value == "east"

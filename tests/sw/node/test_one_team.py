@@ -1,7 +1,6 @@
 """A swarm without teams certifies frames as one team, from words or from a table of links."""
 
 import asyncio
-import contextlib
 import json
 import shutil
 from pathlib import Path
@@ -12,7 +11,6 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tests.sw.consensus.teams.sections import measure_error
 from tmesh.cli import main
-from tmesh.node.control import Control
 from tmesh.node.health import explain_wait
 from tmesh.node.home import CARD, Home
 from tmesh.node.member_names import MemberNames
@@ -91,9 +89,7 @@ def test_one_command_reports_a_table_for_all_nodes_of_a_folder(tmp_path, capsys,
         assert await asyncio.to_thread(main, ["node", *map(str, words)]) == 0
 
     async def story():
-        async with running(folders) as nodes, contextlib.AsyncExitStack() as stack:
-            for node, folder in zip(nodes, folders, strict=True):
-                await stack.enter_async_context(Control(node, folder))
+        async with running(folders) as nodes:
             await call("frames", tmp_path, "--links", LINKS)
             await call("glue", folders[0], "--json")
             glued = json.loads(capsys.readouterr().out.splitlines()[-1])

@@ -17,7 +17,6 @@ from tests.sw.node.handover.test_handover import (
 )
 from tmesh.cli import main
 from tmesh.core.devices import TensorEngine
-from tmesh.node.control import Control
 from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.archive import Archive
 from tmesh.simulation.teams.capture import sign_certificate
@@ -205,7 +204,7 @@ def test_the_commands_reach_a_node_through_its_socket(tmp_path, capsys, monkeypa
         return status, *capsys.readouterr()
 
     async def story():
-        async with running(folders[:2]) as nodes, Control(nodes[1], folders[1]):
+        async with running(folders[:2]) as nodes:
             quarter = Rotation.from_euler("z", 90, degrees=True)
             nodes[0].believe("0/frames", tmesh.Frames({1: quarter.inv()}))
             late = await call("frames", "0=0.7071,0,0,0.7071", "--timeout", "0.1")

@@ -41,6 +41,7 @@ async def serve(folder: str, has_judge: bool) -> None:
 async def _run_node(folder: str, has_judge: bool) -> bool:
     """Tell whether an order has stopped the node. Others prepare calls, which a line starts."""
     options: dict[str, Any] = {"judge": _draw_belief} if has_judge else {}
+    # Up to release 0.14.0, a `Node` opens no socket by itself.
     async with tmesh.Node(folder, **options) as node, Control(node, Path(folder)):
         gc.freeze()  # as `tmesh node start` does it
         node.believe("choice", _CHOICE)

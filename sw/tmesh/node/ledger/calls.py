@@ -14,8 +14,9 @@ from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.fusion.blocks.versions import VERSIONS
 from tmesh.fusion.encoding import MAX_LABEL_BYTES, normalise_label
 from tmesh.node.home import Home
+from tmesh.node.ledger.commands import PAGE_ROWS
 from tmesh.node.ledger.keys import KeyName, Payees, find_key, find_payee, list_pairs
-from tmesh.node.ledger.listings import PAGE_ROWS, HistoryPage, LedgerRows
+from tmesh.node.ledger.listings import HistoryPage, LedgerRows
 from tmesh.node.ledger.offline import back_up_ledger
 from tmesh.node.ledger.payer import Payer
 from tmesh.node.ledger.reader import LedgerReader

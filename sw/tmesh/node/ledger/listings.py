@@ -4,10 +4,6 @@ from collections.abc import Iterable, Mapping
 
 from tmesh.payments.account import HistoryRow
 
-#: The rows of one page of a history: by default, and at most.
-PAGE_ROWS = 100
-MAX_PAGE_ROWS = 1000
-
 
 class LedgerRows[RowT](list[RowT]):
     """A list of holdings, coins or payments.

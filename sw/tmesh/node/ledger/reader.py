@@ -7,7 +7,8 @@ from collections.abc import AsyncGenerator, Callable, Iterable
 from functools import partial
 
 from tmesh.fusion.encoding import DIGEST_BYTES
-from tmesh.node.ledger.listings import MAX_PAGE_ROWS, PAGE_ROWS, HistoryPage, LedgerRows
+from tmesh.node.ledger.commands import MAX_PAGE_ROWS, PAGE_ROWS
+from tmesh.node.ledger.listings import HistoryPage, LedgerRows
 from tmesh.node.ledger.requests import SHORT_ID_BYTES
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.waits import catch_up, run_query

@@ -6,13 +6,13 @@ The commands `pay` and `balance` need no more, so this module must load nothing 
 import contextlib
 import math
 import secrets
-from collections.abc import Callable, Generator, Iterator, Mapping
-from functools import partial
+from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
-from tmesh.node.connection import stream_replies
-from tmesh.node.ledger.keys import KeyName, find_key
+from tmesh.node.connection import describe_command, stream_replies
+from tmesh.node.ledger.commands import LedgerCall, Order, SubmitCall, WatchCall
+from tmesh.node.ledger.keys import find_key
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.refusals import MayStillCommit
 from tmesh.support.errors import InvalidInput, LinkError, TMeshError
@@ -27,10 +27,6 @@ SHORT_ID_BYTES = 8
 
 Replies = Generator[dict[str, Any]]
 
-#: Sends a command and its arguments to the node, and yields the replies. It also takes the seconds
-#: to wait for each reply, and a function to call once the node has the command.
-Connector = Callable[[str, Any, float | None, Callable[[], None]], Replies]
-
 
 class LedgerRequests:
     """Calls the ledger of the node in a folder. docs/socket.md describes the replies.
@@ -39,91 +35,54 @@ class LedgerRequests:
     it is repeated after a change of members, which can renumber the agents.
     """
 
-    def __init__(
-        self, folder: Path, timeout: float | None = None, connect: Connector | None = None
-    ) -> None:
+    def __init__(self, folder: Path, timeout: float | None = None) -> None:
         self._folder = folder
         self._timeout = timeout
-        self._connect = self._connect_to_socket if connect is None else connect
 
-    def send_order(
-        self,
-        call: Literal["issue", "pay", "pay_many"],
-        *,
-        id: str | None,
-        timeout: float | None,
-        **arguments: Any,
-    ) -> dict[str, Any]:
-        """Make a call of the wallet with the arguments of `Ledger`, and return the commit."""
-        arguments = self._name_keys(arguments) | {"id": choose_id(id)}
-        return self.transfer(call, arguments, timeout)
-
-    def list_owned(
-        self,
-        call: Literal["balance", "coins"],
-        owner: KeyName | None,
-        asset: str | None = None,
-        issuer: KeyName | None = None,
-    ) -> dict[str, Any]:
-        """Return the reply with the holdings or the coins of the node, or of another `owner`."""
-        arguments = {"owner": owner, "asset": asset, "issuer": issuer}
-        given = {key: field for key, field in arguments.items() if field is not None}
-        return self.ask("ledger", {call: self._name_keys(given)})
-
-    def look_up(self, call_id: str) -> dict[str, Any] | None:
-        """Return the commit of a call, or None if it cannot commit. Raises `MayStillCommit`."""
-        reply = self.ask("ledger", {"lookup": {"id": check_id(call_id)}})
-        return None if reply["receipt"] is None else reply
-
-    def watch(self) -> Iterator[dict[str, Any]]:
-        """Yield each verdict from this call on. An error comes only with the first read."""
-        connect = partial(self._connect, "ledger", {"watch": {"ready": True}}, self._timeout)
-        replies = connect(lambda: None)
-        try:
-            next(replies)
-        except TMeshError, TimeoutError:  # the node may run by the first read
-            replies = connect(lambda: None)
-        return _skip_ready(replies)
-
-    def follow_history(self, after: str) -> Iterator[dict[str, Any]]:
-        """Yield each row after a cursor, also across the restart for a change of members."""
-        arguments = {"after": after}
-        replies = self._connect("ledger", {"watch": arguments}, self._timeout, lambda: None)
-        with contextlib.closing(replies):
-            for row in replies:
-                arguments["after"] = row["cursor"]
-                yield row
-
-    def ask(self, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
-        """Return the reply to any command that moves no coins."""
-        replies = self._connect(command, arguments, self._timeout, lambda: None)
+    def ask(self, call: LedgerCall) -> dict[str, Any]:
+        """Return the reply to a call that moves no coins."""
+        replies = stream_replies(self._folder, self._describe(call), self._timeout)
         with contextlib.closing(replies):
             return next(replies)
 
-    def transfer(
-        self, call: str, arguments: Mapping[str, Any], timeout: float | None
-    ) -> dict[str, Any]:
+    def transfer(self, call: Order | SubmitCall) -> dict[str, Any]:
         """Return the commit of a call. Raises `MayStillCommit` if the node has it, but is lost."""
-        seconds = self._timeout if timeout is None else _check_timeout(timeout)
+        seconds = self._timeout if call.timeout is None else _check_timeout(call.timeout)
         patience = None if seconds is None else seconds + _GRACE
-        request = {call: {**arguments, "timeout": seconds}}
-        sent: list[bool] = []
+        line = self._describe(call._replace(timeout=seconds))
+        connections: list[object] = []
         try:
-            replies = self._connect("ledger", request, patience, lambda: sent.append(True))
+            replies = stream_replies(self._folder, line, patience, connections.append)
             with contextlib.closing(replies):
                 return next(replies)
         except MayStillCommit:
             raise
         except (LinkError, TimeoutError) as error:
-            if not sent:
+            if not connections:
                 raise
             reason = str(error) if isinstance(error, LinkError) else "the node does not answer"
-            raise MayStillCommit(reason, arguments.get("id")) from None
+            raise MayStillCommit(reason, getattr(call, "id", None)) from None
 
-    def _connect_to_socket(
-        self, command: str, arguments: Any, timeout: float | None, on_sent: Callable[[], None]
-    ) -> Replies:
-        return stream_replies(self._folder, {command: arguments}, timeout, lambda _: on_sent())
+    def watch(self) -> Iterator[dict[str, Any]]:
+        """Yield each verdict from this call on. An error comes only with the first read."""
+        line = self._describe(WatchCall(ready=True))
+        replies = stream_replies(self._folder, line, self._timeout)
+        try:
+            next(replies)
+        except TMeshError, TimeoutError:  # the node may run by the first read
+            replies = stream_replies(self._folder, line, self._timeout)
+        return _skip_ready(replies)
+
+    def follow_history(self, after: str) -> Iterator[dict[str, Any]]:
+        """Yield each row after a cursor, also across the restart for a change of members."""
+        line = self._describe(WatchCall(after))
+        with contextlib.closing(stream_replies(self._folder, line, self._timeout)) as rows:
+            for row in rows:
+                line |= self._describe(WatchCall(row["cursor"]))
+                yield row
+
+    def _describe(self, call: LedgerCall) -> dict[str, Any]:
+        return {"ledger": describe_command(call._replace(**self._name_keys(call._asdict())))}
 
     def _name_keys(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
         """Return a call's arguments with a hexadecimal key in place of each name of one."""

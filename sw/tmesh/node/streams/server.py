@@ -15,6 +15,17 @@ from tmesh.support.errors import InvalidInput, TMeshError
 #: Parses a line of evidence, and raises `InvalidInput` for a missing or misspelt key.
 LineParser = Callable[[bytes], Mapping[str, Any]]
 
+#: The most bytes of a line on the control socket.
+LARGEST = 1 << 20
+
+
+async def read_line(reader: asyncio.StreamReader) -> bytes:
+    """Read a line with a reader whose limit is `LARGEST`. Raises `InvalidInput` beyond that."""
+    try:
+        return await reader.readline()
+    except ValueError:
+        raise InvalidInput(f"control: a line has at most {LARGEST >> 20} MiB") from None
+
 
 async def serve_stream(
     stream: Stream,
@@ -39,7 +50,7 @@ async def serve_stream(
 
     async def read_evidence() -> None:
         try:
-            while line := await reader.readline():
+            while line := await read_line(reader):
                 fields = parse(line)
                 stream.update(parse_evidence(fields), fields.get("time"))
         except (TMeshError, ValueError) as error:

@@ -7,8 +7,7 @@ import pytest
 from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.ledger.test_commands import ask, run_beside
 from tmesh import InvalidInput
-from tmesh.node.control_arguments import warn_of_unused
-from tmesh.node.ledger import server
+from tmesh.node.control_arguments import LEDGER_CALLS, warn_of_unused
 
 PAY = {"pay": {"amount": 30, "asset": "credit", "to": 1}}
 
@@ -18,8 +17,8 @@ def list_warnings(line):
 
 
 def test_each_call_and_argument_beside_the_ledger_gets_a_warning():
-    arguments = {key for keys in server.LEDGER_ARGUMENTS.values() for key in keys[0] + keys[1]}
-    for key in (*server.LEDGER_ARGUMENTS, *arguments, "ID"):
+    arguments = {key for record in LEDGER_CALLS.values() for key in record._fields}
+    for key in (*LEDGER_CALLS, *arguments, "ID"):
         (warning,) = list_warnings(json.dumps({"ledger": PAY, key: {}}))
         assert "`ledger`" in warning
 

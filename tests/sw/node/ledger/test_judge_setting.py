@@ -5,6 +5,7 @@ import pytest
 from tests.sw.node.handover.test_handover import change_members
 from tests.sw.node.ledger.books import add_settings, dismiss_judges, make_swarm, read_state, running
 from tests.sw.node.swarms import simulated
+from tests.waiting import run_patiently
 from tmesh import InvalidInput
 from tmesh.node.home import Home
 from tmesh.payments import Refused
@@ -84,3 +85,21 @@ async def test_a_node_keeps_its_judge_until_its_owner_dismisses_it(tmp_path, is_
         async with running([folder]) as (node,):
             await node.ledger.issue(11, "credit")
         settings.write_text(plain)
+
+
+def test_a_judge_of_the_settings_reads_the_ledger_of_a_node_in_a_program(tmp_path):
+    folder = make_judged_node(tmp_path)
+    (folder / "rules.py").write_text(
+        "from pathlib import Path\nfrom tmesh import Client\n\n"
+        "def judge(transfer, spent):\n"
+        "    return not Client(Path(__file__).parent).ledger.balance()\n"
+    )
+
+    async def issue_twice():
+        async with running([folder]) as (node,):
+            await node.ledger.issue(1, "credit")
+            with pytest.raises(Refused, match="disbelieved"):
+                await node.ledger.issue(1, "credit")
+        assert not (folder / "control.sock").exists()
+
+    run_patiently(issue_twice())

@@ -13,7 +13,6 @@ from tests.waiting import PATIENCE, run_patiently, wait_until
 from tmesh import Client, Node
 from tmesh.cli.ledger_lines import KeyLabels
 from tmesh.consensus.genesis import SectionRules
-from tmesh.node.control import Control
 from tmesh.node.home import SWARM, Home
 from tmesh.node.members import Swarm
 from tmesh.node.service import _run_node
@@ -170,7 +169,7 @@ def test_a_judge_reads_the_ledger_from_its_own_thread(tmp_path):
         return 1.0
 
     async def pay():
-        async with node, Control(node, folder):
+        async with node:
             await node.ledger.issue(5, "credit", memo="minted")
             await node.ledger.pay(5, "credit", 0)
             return node.status()["ledger"]["judge_failures"]

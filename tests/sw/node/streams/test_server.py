@@ -105,7 +105,8 @@ async def test_a_fault_in_the_caller_s_lines_ends_the_command(tmp_path, fault, r
         await asyncio.wait([caller.task], timeout=1)
         assert stream.is_closed
     error = caller.task.exception()
-    assert error is None if raised is None else (type(error), str(error)) == (raised, "too long")
+    text = "control: a line has at most 1 MiB" if raised is InvalidInput else "too long"
+    assert error is None if raised is None else (type(error), str(error)) == (raised, text)
 
 
 @simulated
