@@ -15,6 +15,8 @@ from tmesh.node.storage.ledger_file import BATCH_ROWS, LedgerFile
 from tmesh.payments.keeper import Keeper
 from tmesh.payments.roster import SwarmRoster
 from tmesh.payments.sweep import sign_sweep
+from tmesh.payments.transfers import Coin
+from tmesh.payments.validity import Validator
 from tmesh.support.errors import InvalidInput, TMeshError
 from tmesh.support.files import replacing
 
@@ -79,10 +81,10 @@ def _check_continues(new: Path, earlier: Path) -> None:
 def sweep_coins(folder: Path, to: KeyName, ledger: Path | None = None) -> list[SignedTransfer]:
     """Sign a transfer of each coin of the node in `folder` that its files or `ledger` show."""
     home = Home(folder)
-    key, swarm_id = Signer(0, home.secret).public, SwarmRoster(home.swarm.geneses).swarm_id
+    key, roster = Signer(0, home.secret).public, SwarmRoster(home.swarm.geneses)
     if (payee := find_payee(to, MemberNames(folder))) == key:
         raise InvalidInput("to: it is the key whose coins are swept")
-    entries: dict[bytes, SignedTransfer] = {}
+    entries: dict[Coin, SignedTransfer] = {}
     with tempfile.TemporaryDirectory() as place:
         sources = {} if ledger is None else {ledger: ledger}
         if ledger is None or home.ledger.exists():
@@ -93,9 +95,13 @@ def sweep_coins(folder: Path, to: KeyName, ledger: Path | None = None) -> list[S
                 counts = file.counts.items()
                 if any(file.open_team(team).count_applied() < own.reached for team, own in counts):
                     raise InvalidInput(f"{name}: its rebuild is unfinished, so it may lack coins")
+                for coin in list(entries):  # the backup has later blocks than the node's own file
+                    team = coin.output.team
+                    if Validator(roster, team, file.open_team(team)).is_spent(coin.id):
+                        del entries[coin]
                 coins = file.list_coins(key)
-                swept = sign_sweep(coins, payee, swarm_id, home.secret, file.find_receipt)
-                entries |= {entry.id: entry for entry in swept}
+                swept = sign_sweep(coins, payee, roster.swarm_id, home.secret, file.find_receipt)
+                entries.update(zip(coins, swept, strict=True))
     return list(entries.values())
 
 
