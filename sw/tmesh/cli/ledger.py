@@ -8,9 +8,12 @@ import typer
 from tmesh.cli.amounts import AmountCommand, parse_amount, parse_share
 from tmesh.cli.entry import keep_success
 from tmesh.cli.ledger_files import backup, merge, restore, sweep
+from tmesh.cli.ledger_leases import lease, make_pad, pads, release, remove_pad
 from tmesh.cli.ledger_options import (
+    DEFAULT_TIMEOUT,
     KEY_NAMES,
     ReceiptFile,
+    Timeout,
     expect_commit,
     report_commit,
     report_failure,
@@ -40,9 +43,6 @@ CallId = Annotated[
     str | None,
     typer.Option("--id", help="Any text. Repeated commands with one id take effect only once."),
 ]
-Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
-
-_DEFAULT_TIMEOUT = 60.0
 
 ledger = typer.Typer(no_args_is_help=True, help="The swarm's ledger of transfers.")
 
@@ -59,7 +59,7 @@ def issue(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Create an amount of the node's own asset.
@@ -81,7 +81,7 @@ def pay(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Pay from the node's coins.
@@ -105,7 +105,7 @@ def pay_many(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Pay several payees by one transfer, so that either all get their amount or none.
@@ -137,7 +137,7 @@ def submit(
         ),
     ],
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Have a block judge a transfer that an application has built.
@@ -181,7 +181,7 @@ def deposit(
     report_commit(describe_receipt(paid), folder, None, as_json)
 
 
-for _query in (balance, coins, lookup, receipt):
+for _query in (balance, coins, lookup, receipt, make_pad, remove_pad, lease, release, pads):
     ledger.command(cls=QuickCommand)(_query)
 for _command in (history, watch, backup, restore, sweep, merge):
     ledger.command()(_command)

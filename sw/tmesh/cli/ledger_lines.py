@@ -1,6 +1,7 @@
 """Formats the JSON of the ledger's replies as lines. It loads nothing heavy, to start quickly."""
 
 import functools
+import math
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -47,7 +48,7 @@ class KeyLabels:
 
     def format_transfer(self, transfer: Mapping[str, Any]) -> str:
         """List a transfer's outputs and its memo."""
-        parts = list(map(self._format_output, transfer["outputs"]))
+        parts = list(map(self.format_output, transfer["outputs"]))
         memo = [f"memo {format_json(transfer['memo'])}"] if transfer["memo"] else []
         return "; ".join((parts or ["no outputs"]) + memo)
 
@@ -60,7 +61,19 @@ class KeyLabels:
             line += self.format_team(transfer["team"])
         if result.get("cause") is not None:
             line += f" ({result['cause']})"
-        return line if transfer is None else f"{line}: {self.format_transfer(transfer)}"
+        if transfer is not None:
+            line += f": {self.format_transfer(transfer)}"
+        if "remaining" in result:  # rounding up would promise too much
+            line += f"; the term ends in {math.floor(10 * result['remaining']) / 10} s"
+        return line
+
+    def format_pad(self, pad: Mapping[str, Any]) -> str:
+        """Format a pad and its holder on one line."""
+        name = f"{quote_name(pad['name'])} of {self.name_key(pad['issuer'])}"
+        state = "free"
+        if pad["holder"] is not None:
+            state = f"held by {self.name_key(pad['holder'])}, free in {pad['free_in']:.1f} s"
+        return f"{name}{self.format_team(pad['team'])}, term {pad['term']} s: {state}"
 
     def format_row(self, row: Mapping[str, Any]) -> str:
         """Format a row of a history on one line. It starts with its cursor and its direction."""
@@ -73,7 +86,8 @@ class KeyLabels:
             f"{row['cursor']} {row['direction']} {self.format_amount(row)}{party}; {commit}{memo}"
         )
 
-    def _format_output(self, output: Mapping[str, Any]) -> str:
+    def format_output(self, output: Mapping[str, Any]) -> str:
+        """Format an amount with its owner and its team."""
         owner = self.name_key(output["owner"])
         return f"{self.format_amount(output)} to {owner}{self.format_team(output['team'])}"
 

@@ -15,6 +15,9 @@ from tmesh.support.text import escape_controls, format_json
 KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
 
 ReceiptFile = Annotated[Path | None, typer.Option(help="Write the receipt to this file.")]
+Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
+
+DEFAULT_TIMEOUT = 60.0
 
 
 @contextlib.contextmanager

@@ -23,6 +23,7 @@ from tmesh.node import commands
 from tmesh.node.connection import RESTART_SECONDS, RETRY_SECONDS, describe_command, stream_replies
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.ledger.client import LedgerClient
+from tmesh.node.ledger.terms import Terms
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.node.streams.client import ClientStream
@@ -54,11 +55,12 @@ class Client:
 
     def __init__(self, folder: str | Path, timeout: float | None = None) -> None:
         self.folder, self._timeout = Path(folder), timeout
+        self._terms = Terms()
 
     @property
     def ledger(self) -> LedgerClient:
         """The swarm's ledger: `issue`, `pay`, `balance`, `history` and further calls."""
-        return LedgerClient(self, self._timeout)
+        return LedgerClient(self, self._timeout, self._terms)
 
     def status(self) -> dict[str, Any]:
         """Return the node's peers, its open and final decisions, and its counters."""

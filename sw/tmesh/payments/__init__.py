@@ -12,7 +12,7 @@ formats.
 7. `keeper`: one member's part in all ledgers, with `notices` to its host. It reaches other teams by
    `forwarding`, along `routes`.
 8. `wallet`: how a member chooses its coins, and `account`: its holdings and payments. `sweep` moves
-   the coins of a departed member.
+   the coins of a departed member, and `leases` judges the transfers of pads.
 9. `history`: the merge, which checks the teams' ledgers against each other. It reads the blocks
    that `certified` has verified.
 

@@ -38,6 +38,11 @@ class Cause(enum.StrEnum):
     NO_FUNDS = "no-funds"
     AMBIGUOUS_ASSET = "ambiguous-asset"
     ID_REUSED = "id-reused"
+    NO_PAD = "no-pad"
+    HELD = "held"
+
+    # A lease has committed, but gives no right.
+    LAPSED = "lapsed"
 
     @property
     def meaning(self) -> str:
@@ -77,6 +82,9 @@ _MEANINGS = {
     Cause.NO_FUNDS: "the balance is too low",
     Cause.AMBIGUOUS_ASSET: "several issuers have an asset of this name",
     Cause.ID_REUSED: "an earlier call had this id, and other arguments or another key",
+    Cause.NO_PAD: "the issuer must have exactly one pad of this name in the team",
+    Cause.HELD: "another member holds the pad",
+    Cause.LAPSED: "the term has ended, or a release has begun, before the lease's receipt came",
 }
 
 _INVALID = frozenset(itertools.takewhile(lambda cause: cause != Cause.RIVAL, Cause))
@@ -90,7 +98,7 @@ class Refused(TMeshError):
     If `may_commit` is true, anybody who has the transfer can list it again, until it expires or
     loses an input. After `pay` or `issue`, that holds only for the causes `halted` and `id-reused`.
     Their `id` is then that of the call whose transfer is in doubt. After `id-reused`, `committed`
-    tells whether the earlier call with that id has paid.
+    tells whether the earlier call with that id has paid. After `lapsed`, it is true.
     """
 
     def __init__(

@@ -135,6 +135,12 @@ class LedgerStore(LogStore, Protocol):
     def find_coin(self, output_id: bytes) -> Output | None:
         """Return an output of the wallet, if it is there."""
 
+    def list_pads(self) -> list[Coin]:
+        """List the unspent pads that the applied ledgers have made and keep."""
+
+    def find_pads(self, issuer: bytes, asset: str, team: str) -> list[Coin]:
+        """List up to two of those with one issuer, asset and team. Two are *twins*."""
+
     def list_holdings(self, asset: str, issuer: bytes) -> list[Holding]:
         """List the member's total of one asset in each team."""
 

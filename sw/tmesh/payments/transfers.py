@@ -26,6 +26,9 @@ OUTPUT_ID_BYTES = DIGEST_BYTES + 1
 
 NONCE_BYTES = 8
 
+#: The start of the name of each asset whose outputs without an owner can be leased.
+PAD_PREFIX = "lease:"
+
 _NUMBER_BYTES = 8
 _NUMBERS = struct.Struct(">QQ")
 _INPUT = struct.Struct(f"{OUTPUT_ID_BYTES}s")
@@ -49,6 +52,11 @@ class Output(NamedTuple):
     #: The public key that must sign to spend it. If empty, only the team's beliefs guard it.
     owner: bytes = b""
     team: str = ""  #: the prefix of the team that keeps it; empty in a swarm without teams
+
+    @property
+    def is_pad(self) -> bool:
+        """Whether the rules of `tmesh.payments.leases` guard the output."""
+        return not self.owner and self.asset.startswith(PAD_PREFIX)
 
     def encode(self) -> bytes:
         """Encode the output. Raises `InvalidInput` for a bad field."""

@@ -85,7 +85,7 @@ class Wallet:
         """Return the transfer that creates an amount of one of the member's own assets."""
         team = self._list_sources(order, self._keeper.roster.prefixes)[0]
         self._keeper.adopt(team)
-        return self._sign(team, [], self._build_outputs(order, team), order)
+        return self.sign(team, [], self._build_outputs(order, team), order)
 
     def plan_payment(
         self, order: PaymentOrder, waiting: Sequence[int] = (), further: int = 0
@@ -203,14 +203,14 @@ class Wallet:
         room = MAX_ENDS - len(outputs) if all(paid.team == team for paid in outputs) else 1
         for piece in _split_change(change, waiting[:room]):
             outputs.append(Output(order.issuer, order.asset, piece, self._keeper.key, team))
-        return self._sign(team, coins, outputs, order)
+        return self.sign(team, [coin.id for coin in coins], outputs, order)
 
     def _build_merges(self, coins: Sequence[Coin], order: PaymentOrder) -> Iterator[SignedTransfer]:
         """Yield transfers that turn one team's `coins` into fewer coins in the order's team."""
         while coins and (merge := self._build_merge(coins[:MAX_ENDS], order)):
             entry, count = merge
             team = coins[0].output.team
-            if count > 1 or team != order.team or self._find_receipts(coins[:1], team):
+            if count > 1 or team != order.team or self._find_receipts([coins[0].id], team):
                 yield entry
             coins = coins[count:]
 
@@ -223,36 +223,35 @@ class Wallet:
             total = sum(coin.output.amount for coin in coins[:count])
             if total <= MAX_AMOUNT:
                 merged = coins[0].output._replace(amount=total, team=order.team)
-                nonce = derive_merge_nonce(self._keeper.key, (coin.id for coin in coins[:count]))
-                merging = order._replace(nonce=nonce)
-                entry = self._sign(coins[0].output.team, coins[:count], [merged], merging)
+                inputs = [coin.id for coin in coins[:count]]
+                merging = order._replace(nonce=derive_merge_nonce(self._keeper.key, inputs))
+                entry = self.sign(coins[0].output.team, inputs, [merged], merging)
                 if entry.size <= MAX_ENTRY_BYTES:
                     return entry, count
         return None
 
-    def _sign(
-        self, team: str, coins: Sequence[Coin], outputs: Sequence[Output], order: PaymentOrder
+    def sign(
+        self, team: str, inputs: Sequence[bytes], outputs: Sequence[Output], order: PaymentOrder
     ) -> SignedTransfer:
+        """Sign a transfer with the memo, the nonce and the lifetime that an `order` asks for."""
         expiry = NEVER  # a coin's way home may outrun the blocks that tell of that team's height
         if team in self._keeper.teams or not self._keeper.teams:
             replica = self._keeper.replicas[team]
             lifetime = LIFETIME_BLOCKS << min(order.failures, _MAX_DOUBLINGS)
             expiry = replica.state.tip.height + replica.queue.estimate_blocks() + lifetime
-        inputs = [coin.id for coin in coins]
         nonce = self._draw_nonce() if order.nonce is None else order.nonce
         transfer = Transfer(inputs, outputs, order.memo, expiry, nonce, team)
         if any(output.team != team for output in outputs):
             self._check_receipt_size(transfer)
-        receipts = self._find_receipts(coins, team)
+        receipts = self._find_receipts(inputs, team)
         entry = transfer.sign(self._keeper.roster.swarm_id, [self._secret], receipts)
         if team in self._keeper.replicas:
             self._keeper.replicas[team].state.note_own(entry)
         return entry
 
-    def _find_receipts(self, coins: Sequence[Coin], team: str) -> list[bytes]:
+    def _find_receipts(self, inputs: Sequence[bytes], team: str) -> list[bytes]:
         if len(self._keeper.roster.teams) == 1:
             return []
-        inputs = (coin.id for coin in coins)
         return find_input_receipts(inputs, team, self._keeper.store.find_receipt)
 
     def _check_receipt_size(self, transfer: Transfer) -> None:

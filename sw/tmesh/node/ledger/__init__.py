@@ -6,8 +6,8 @@ logs its `progress`.
 
 `payer` sees a call through to its end: `call_ids` finds its earlier transfers, `planner` signs the
 next one, and `settler` lists it. `reader` answers the calls that pay nothing, and `offline` and
-`restore` those that need no running node.
+`restore` those that need no running node. `tenant` takes and releases pads, and ends their `terms`.
 
-`calls` has the methods of `node.ledger`, which `server` and `client` carry over the control socket.
-`requests` is the light part of that client, which the commands use.
+`calls` has the methods of `node.ledger`, which `server` and `client` carry over the control socket
+as `commands`. `requests` is the light part of that client, which the commands use.
 """

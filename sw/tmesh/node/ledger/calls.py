@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import logging
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
 from functools import partial
 from pathlib import Path
 from typing import overload
@@ -22,10 +22,13 @@ from tmesh.node.ledger.payer import Payer
 from tmesh.node.ledger.reader import LedgerReader
 from tmesh.node.ledger.requests import check_id, choose_id
 from tmesh.node.ledger.service import LedgerService
+from tmesh.node.ledger.tenant import PadName, Tenant
+from tmesh.node.ledger.terms import Lease, check_payment, name_pads
 from tmesh.node.ledger.waits import await_verdict, catch_up, run_call, run_query
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.account import Cursor, HistoryRow
 from tmesh.payments.account import Holding as Holding
+from tmesh.payments.leases import Pad
 from tmesh.payments.receipts import Receipt, find_input_receipts
 from tmesh.payments.refusals import Cause, MayStillCommit, Refused
 from tmesh.payments.state import TransferResult
@@ -58,6 +61,7 @@ class Ledger:
         self._folder = home.folder
         self._reader = LedgerReader(service)
         self._payer = Payer(service, home.secret)
+        self._tenant = Tenant(service, home.secret)
         self._explain_wait = explain
 
     @property
@@ -217,6 +221,77 @@ class Ledger:
         async with self._limit_wait(timeout, None, decoded.team):
             return await run_call(self._service, partial(self._submit, transfer, decoded))
 
+    async def make_pad(
+        self, name: str, term: int, *, team: str | None = None, timeout: float | None = None
+    ) -> Receipt:
+        """Make a pad that a member can lease for `term` seconds at a time, unless it exists.
+
+        Raises `InvalidInput` if it exists with another term. `lease` explains `team`.
+        """
+        (pad,) = self._name_pads([name], None, team)
+        term = checks.integer("term", term, 1, MAX_AMOUNT)
+        async with self._limit_wait(timeout, None, pad.team):
+            transfer = await run_call(self._service, partial(self._tenant.plan_pad, pad, term))
+            return await self.submit(transfer)
+
+    async def remove_pad(
+        self, name: str, *, team: str | None = None, timeout: float | None = None
+    ) -> None:
+        """Destroy one of the node's own pads, if it exists. Raises `Refused` while it is held."""
+        (pad,) = self._name_pads([name], None, team)
+        async with self._limit_wait(timeout, None, pad.team):
+            await run_call(self._service, partial(self._tenant.remove, pad))
+
+    async def lease(
+        self,
+        pads: str | Iterable[str],
+        *,
+        issuer: KeyName | None = None,
+        team: str | None = None,
+        payment: Transfer | None = None,
+        timeout: float | None = None,
+    ) -> Lease:
+        """Take or renew one pad, or up to 15 at once, either all or none.
+
+        The node holds them while the result's `remaining` is positive. Raises `Refused` with the
+        cause `held` if another member holds one. A failed renewal leaves the old term as it is.
+
+        Parameters
+        ----------
+        issuer
+            The pads' maker, by default this node.
+        team
+            The prefix of the team that keeps them. Only a node in several teams needs it.
+        payment
+            Further inputs and outputs, such as a fee, which commit only together with the lease.
+        """
+        names = self._name_pads(pads, issuer, team)
+        if payment is not None:
+            self._check_payees(check_payment(payment))
+        async with self._limit_wait(timeout, None, names[0].team):
+            take = partial(self._tenant.take, names, payment or Transfer())
+            return await run_call(self._service, take)
+
+    async def release(
+        self,
+        pads: str | Iterable[str],
+        *,
+        issuer: KeyName | None = None,
+        team: str | None = None,
+        timeout: float | None = None,
+    ) -> Receipt | None:
+        """Give pads back, and return the receipt, or None if the node had none of them.
+
+        Each `Lease` with one of the pads ends as this call begins, however the call ends.
+        """
+        names = self._name_pads(pads, issuer, team)
+        async with self._limit_wait(timeout, None, names[0].team):
+            return await run_call(self._service, partial(self._tenant.release, names))
+
+    async def pads(self) -> LedgerRows[Pad]:
+        """List the pads of the node's teams, with their holders. Only a `Lease` gives a right."""
+        return await self._reader.list_pads()
+
     def receipt(self, transfer_id: bytes) -> Receipt | None:
         """Return the receipt of a transfer that the node knows to have committed, or else None.
 
@@ -284,6 +359,15 @@ class Ledger:
             return outcome
         is_final = self._keeper.has_failed(transfer) or outcome.is_permanent
         raise Refused(outcome, detail, may_commit=not is_final)
+
+    def _name_pads(self, pads: object, issuer: KeyName | None, team: str | None) -> list[PadName]:
+        key = self.key if issuer is None else find_key("issuer", issuer, self._members)
+        teams = self._keeper.teams
+        if team is None and len(teams) == 1:
+            team = teams[0]
+        if team is None or team not in teams:
+            raise InvalidInput(f"team: a pad needs one of this node's teams, which are {teams}")
+        return [PadName(key, asset, team) for asset in name_pads(pads)]
 
     def _find_owner(self, owner: KeyName | None) -> bytes:
         if owner is None:

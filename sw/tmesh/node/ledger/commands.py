@@ -82,7 +82,40 @@ class WatchCall(NamedTuple):
     ready: bool = False
 
 
+class MakePadCall(NamedTuple):
+    name: str
+    term: int
+    team: str | None = None
+    timeout: float | None = None
+
+
+class RemovePadCall(NamedTuple):
+    name: str
+    team: str | None = None
+    timeout: float | None = None
+
+
+class LeaseCall(NamedTuple):
+    pads: str | list[str]
+    issuer: KeyName | None = None
+    team: str | None = None
+    payment: str | None = None
+    timeout: float | None = None
+
+
+class ReleaseCall(NamedTuple):
+    pads: str | list[str]
+    issuer: KeyName | None = None
+    team: str | None = None
+    timeout: float | None = None
+
+
+class PadsCall(NamedTuple):
+    pass
+
+
 type Order = IssueCall | PayCall | PayManyCall
+type PadCall = MakePadCall | RemovePadCall | LeaseCall | ReleaseCall
 type LedgerCall = (
     IssueCall
     | PayCall
@@ -96,4 +129,9 @@ type LedgerCall = (
     | SubmitCall
     | ReceiptCall
     | WatchCall
+    | MakePadCall
+    | RemovePadCall
+    | LeaseCall
+    | ReleaseCall
+    | PadsCall
 )

@@ -11,7 +11,7 @@ def describe_failure(error: Exception) -> dict[str, Any]:
     """Return the keys that an error of the ledger has beside `error`."""
     if isinstance(error, Refused):
         fields = {"cause": error.cause, "detail": error.detail, "may_commit": error.may_commit}
-        if error.cause == Cause.ID_REUSED:
+        if error.cause in (Cause.ID_REUSED, Cause.LAPSED):
             fields["committed"] = error.committed
         return fields if error.id is None else fields | {"id": error.id}
     if isinstance(error, MayStillCommit):

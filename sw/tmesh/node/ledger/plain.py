@@ -1,10 +1,11 @@
 """The ledger's results as the JSON of the control socket, and back."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from tmesh.fusion.blocks.agenda import SignedTransfer
 from tmesh.payments.account import HistoryRow
+from tmesh.payments.leases import Pad
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.refusals import Cause
 from tmesh.payments.state import TransferResult
@@ -94,10 +95,19 @@ def describe_row(row: HistoryRow) -> dict[str, Any]:
 
 def parse_row(fields: Mapping[str, Any]) -> HistoryRow:
     """Invert `describe_row`."""
-    row = {key: fields[key] for key in HistoryRow._fields}
-    for key in ("issuer", "payer", "payee", "id"):
-        row[key] = None if row[key] is None else bytes.fromhex(row[key])
-    return HistoryRow(**row)
+    return HistoryRow(**_parse_keys(HistoryRow._fields, fields))
+
+
+def parse_pad(fields: Mapping[str, Any]) -> Pad:
+    """Read a row of the call `pads`."""
+    return Pad(**_parse_keys(Pad._fields, fields))
+
+
+def _parse_keys(names: Iterable[str], fields: Mapping[str, Any]) -> dict[str, Any]:
+    row = {name: fields[name] for name in names}
+    for name in row.keys() & {"issuer", "payer", "payee", "holder", "id"}:
+        row[name] = None if row[name] is None else bytes.fromhex(row[name])
+    return row
 
 
 def parse_bytes(key: str, fields: Mapping[str, Any]) -> bytes:

@@ -13,6 +13,7 @@ from tmesh.node.ledger.requests import SHORT_ID_BYTES
 from tmesh.node.ledger.service import LedgerService
 from tmesh.node.ledger.waits import catch_up, run_query
 from tmesh.payments.account import Cursor, HistoryRow, Holding
+from tmesh.payments.leases import Pad
 from tmesh.payments.receipts import Receipt
 from tmesh.payments.transfers import Coin, normalise_text
 from tmesh.support import checks
@@ -49,6 +50,15 @@ class LedgerReader:
         def query() -> list[Coin]:
             coins = self._file.list_coins(owner)
             return [coin for coin in coins if self._knows(owner, coin.output.team)]
+
+        return await self._list_freshly(query)
+
+    async def list_pads(self) -> LedgerRows[Pad]:
+        """List the pads of the node's teams."""
+
+        def query() -> list[Pad]:
+            coins = (c for c in self._file.list_pads() if c.output.team in self._keeper.teams)
+            return [self._service.pads.describe(c, self._service.read_clock()) for c in coins]
 
         return await self._list_freshly(query)
 

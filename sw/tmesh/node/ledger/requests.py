@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.node.connection import describe_command, stream_replies
-from tmesh.node.ledger.commands import LedgerCall, Order, SubmitCall, WatchCall
+from tmesh.node.ledger.commands import LedgerCall, Order, PadCall, SubmitCall, WatchCall
 from tmesh.node.ledger.keys import find_key
 from tmesh.node.member_names import MemberNames
 from tmesh.payments.refusals import MayStillCommit
@@ -45,7 +45,7 @@ class LedgerRequests:
         with contextlib.closing(replies):
             return next(replies)
 
-    def transfer(self, call: Order | SubmitCall) -> dict[str, Any]:
+    def transfer(self, call: Order | SubmitCall | PadCall) -> dict[str, Any]:
         """Return the commit of a call. Raises `MayStillCommit` if the node has it, but is lost."""
         seconds = self._timeout if call.timeout is None else _check_timeout(call.timeout)
         patience = None if seconds is None else seconds + _GRACE

@@ -11,6 +11,7 @@ from tmesh.node.ledger.calls import Ledger
 from tmesh.node.ledger.listings import LedgerRows
 from tmesh.payments.account import HistoryRow
 from tmesh.payments.receipts import Receipt
+from tmesh.payments.transfers import Transfer
 from tmesh.support.errors import InvalidInput
 
 
@@ -18,7 +19,12 @@ async def answer_call(ledger: Ledger, call: commands.LedgerCall) -> AsyncGenerat
     """Yield the replies to one call."""
     arguments = call._asdict()
     match call:
-        case commands.IssueCall() | commands.PayCall() | commands.PayManyCall():
+        case (
+            commands.IssueCall()
+            | commands.PayCall()
+            | commands.PayManyCall()
+            | commands.MakePadCall()
+        ):
             method = getattr(ledger, name_command(type(call)))
             yield plain.describe_receipt(await method(**arguments))
         case commands.LookupCall():
@@ -48,6 +54,21 @@ async def answer_call(ledger: Ledger, call: commands.LedgerCall) -> AsyncGenerat
                 raise InvalidInput("file: it must be an absolute path")
             await ledger.backup(file)
             yield {}
+        case commands.RemovePadCall():
+            await ledger.remove_pad(**arguments)
+            yield {}
+        case commands.LeaseCall():
+            if call.payment is not None:
+                arguments["payment"] = Transfer.decode(plain.parse_bytes("payment", arguments))
+            lease = await ledger.lease(**arguments)
+            term = {"ends": lease.ends, "remaining": lease.remaining}
+            yield plain.describe_receipt(lease.receipt) | term
+        case commands.ReleaseCall():
+            yield _describe_known(await ledger.release(**arguments))
+        case commands.PadsCall():
+            pads = await ledger.pads()
+            rows = [plain.describe_fields(pad._asdict()) for pad in pads]
+            yield {"pads": rows, **_describe_freshness(pads)}
         case commands.WatchCall():
             async with contextlib.aclosing(_watch(ledger, **arguments)) as replies:
                 async for reply in replies:

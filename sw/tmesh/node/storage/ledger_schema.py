@@ -1,6 +1,7 @@
 """The tables of a node's file `*.ledger`. docs/formats.md says what each holds."""
 
 from tmesh.node.storage.checked_tables import TableSchema
+from tmesh.payments.transfers import PAD_PREFIX
 
 #: Version 1 is that of release 0.12.0. It has no checksums, no history and no counts.
 VERSION = 2
@@ -49,12 +50,19 @@ _REBUILT = (HOLDINGS, WALLET, SIGNED, LOGS, SLOTS, OUTPUTS, IMPORTS, COMMITS, IT
 #: In the order of a scrub. It starts with the short tables, and those that a balance comes from.
 TABLES = (NODE, COUNTS, NAMES, *_REBUILT, CALLS, HISTORY)
 
+#: Selects the pads among the outputs. Only a query with these words can use their index.
+IS_PAD = f"owner = x'' AND asset GLOB '{PAD_PREFIX}*'"
+
+#: No payment writes to this index. A file of an earlier release gets it when it is opened.
+PAD_INDEX = f"CREATE INDEX IF NOT EXISTS pads ON outputs (issuer, asset, team) WHERE {IS_PAD}"
+
 STATEMENTS = (
     *(table.definition for table in TABLES),
     "CREATE UNIQUE INDEX items_by_key ON items (key, log)",
     "CREATE INDEX wallet_by_amount ON wallet (owner, issuer, asset, amount)",
     "CREATE INDEX holdings_by_team ON holdings (team)",
     "CREATE INDEX history_by_block ON history (team, height)",
+    PAD_INDEX,
     # One flipped bit cannot hide a call from both this index and the primary key.
     "CREATE INDEX calls_by_hash ON calls (id_hash)",
     # The items that a rebuild has yet to verify. Their signatures replace a checksum.

@@ -14,6 +14,7 @@ from tmesh.node.storage.ledger_schema import (
     CALLS,
     HISTORY,
     HOLDINGS,
+    IS_PAD,
     NAMES,
     OUTPUTS,
     SIGNED,
@@ -140,6 +141,16 @@ class WalletTables(CheckedTables):
     def list_coins(self, owner: bytes) -> list[Coin]:
         """List the known unspent outputs of any key. For another's key, that reads all outputs."""
         return sorted(self._stream_coins(owner))
+
+    def list_pads(self) -> list[Coin]:
+        """List the unspent pads that the applied ledgers have made and keep."""
+        condition = f"{IS_PAD} ORDER BY issuer, asset, team"
+        return list(map(_read_coin, self._list_rows(OUTPUTS, condition)))
+
+    def find_pads(self, issuer: bytes, asset: str, team: str) -> list[Coin]:
+        """List up to two of those with one issuer, asset and team."""
+        condition = f"{IS_PAD} AND issuer = ? AND asset = ? AND team = ? LIMIT 2"
+        return list(map(_read_coin, self._list_rows(OUTPUTS, condition, issuer, asset, team)))
 
     def _stream_coins(self, owner: bytes, condition: str = "1", *values: object) -> Iterator[Coin]:
         condition = f"owner = ? AND {condition}"

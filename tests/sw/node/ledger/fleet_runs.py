@@ -13,6 +13,7 @@ import shutil
 import sys
 import tempfile
 from collections import Counter
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
@@ -171,45 +172,57 @@ class _Finished(Exception):
     """Ends the nodes, since a `TaskGroup` has no other way."""
 
 
-def run_seed(place, trouble, seed):
-    """Play one seed of `lose_power` or `restore_nodes`. Raises `AssertionError` for a breach."""
-    rng = random.Random(seed)
+def play(make_run, place, rng, story=lambda run: run.play()):
+    """Make a run with a `TroubledSwarm`, await its `story` in simulated time, and return it."""
 
-    async def play():
+    async def play_story():
         with contextlib.ExitStack() as patches:
             patches.enter_context(mock.patch.object(records, "WASTE", rng.choice([0, 0, 1 << 22])))
             patches.enter_context(mock.patch.object(service, "BATCH_ROWS", rng.choice([30, 8192])))
             try:
                 async with asyncio.timeout(10 * PATIENCE), asyncio.TaskGroup() as tasks:
-                    run = FleetRun(place, rng, tasks)
+                    run = make_run(place, rng, tasks)
                     patches.enter_context(run.swarm.patch_nodes())
-                    await run.start()
-                    await trouble(run)
-                    await run.finish()
+                    await story(run)
                     raise _Finished
             except* _Finished:
                 pass
+        return run
 
     with asyncio.Runner(loop_factory=InlineClock) as runner:
-        runner.run(play())
+        return runner.run(play_story())
 
 
-def main(seeds, first=0):
-    """Run some seeds, and return the exit status: 1 if any of them fails."""
+def run_seed(place, trouble, seed):
+    """Play one seed of `lose_power` or `restore_nodes`. Raises `AssertionError` for a breach."""
+
+    async def story(run):
+        await run.start()
+        await trouble(run)
+        await run.finish()
+
+    play(FleetRun, place, random.Random(seed), story)
+
+
+def run_many(runners, seeds, first=0):
+    """Call each of the named `runners` with some seeds, and return the exit status."""
     logging.disable(logging.ERROR)
-    failed = 0
-    for trouble, seed in itertools.product(
-        (lose_power, restore_nodes), range(first, first + seeds)
-    ):
+    failed, events = 0, Counter()
+    for name, seed in itertools.product(runners, range(first, first + seeds)):
         with tempfile.TemporaryDirectory() as place:
             try:
-                run_seed(Path(place), trouble, seed)
+                events.update(runners[name](Path(place), seed=seed))
             except* Exception as group:
-                print(f"{trouble.__name__}, seed {seed}: {group.exceptions[0]!r}", flush=True)
+                print(f"{name}, seed {seed}: {group.exceptions[0]!r}", flush=True)
                 failed += 1
-    print(f"{failed} of {2 * seeds} runs fail")
+    for event, count in sorted(events.items()):
+        print(f"{event}: {count:,}")
+    print(f"{failed} of {len(runners) * seeds} runs fail")
     return int(bool(failed))
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    troubles = {
+        each.__name__: partial(run_seed, trouble=each) for each in (lose_power, restore_nodes)
+    }
+    sys.exit(run_many(troubles, *map(int, sys.argv[1:])))

@@ -257,6 +257,14 @@ class TroubledSwarm:
         self._launch(newcomer)
         return newcomer
 
+    async def replace_dead(self, dead):
+        """Replace a member that is off for good by a new machine, and return that."""
+        self.members.remove(dead)
+        newcomer = self._make_machine()
+        await self._amend([*self.members, newcomer])
+        self._launch(newcomer)
+        return newcomer
+
     async def raise_version(self):
         """Move the ledger to version 2."""
         await self._amend(self.members, ledger=2)
