@@ -143,8 +143,8 @@ async def test_a_belief_covers_only_its_numbers_and_ends_at_its_age(tmp_path):
     folders = make_swarm(tmp_path, 2)
     async with running(folders) as (believer, _):
         believer.believe("pad", WEST, numbers=range(2, 4))
+    async with running(folders) as (believer, caller):
         believer.believe("dock", WEST, max_age=30)
-    async with running(folders) as (_, caller):
 
         async def decide(resource, number):
             return (await caller.decide(resource, {"east": 0.6, "west": 0.4}, number)).label
@@ -155,9 +155,9 @@ async def test_a_belief_covers_only_its_numbers_and_ends_at_its_age(tmp_path):
         assert await decide("dock", 2) == "east"
 
 
-@pytest.mark.parametrize(("off", "is_kept"), [(10, True), (70, False), (-10, False)])
+@pytest.mark.parametrize("off", [10, 70, -10])
 @simulated
-async def test_the_time_that_a_node_was_off_ages_its_belief(tmp_path, off, is_kept):
+async def test_a_belief_with_an_age_ends_however_long_its_node_was_off(tmp_path, off):
     folders = make_swarm(tmp_path, 1)
     node = tmesh.Node(folders[0])
     node.believe("pad", "west", max_age=60)
@@ -165,7 +165,7 @@ async def test_the_time_that_a_node_was_off_ages_its_belief(tmp_path, off, is_ke
         assert Slot("pad") in node._host.runtime.beliefs
     with mock.patch.object(time, "time", return_value=time.time() + off):
         async with node:
-            assert (Slot("pad") in node._host.runtime.beliefs) == is_kept
+            assert Slot("pad") not in node._host.runtime.beliefs
 
 
 @pytest.mark.parametrize(

@@ -95,7 +95,7 @@ async def test_a_backup_has_the_batch_that_only_the_journal_holds(tmp_path):
     (folder,), backup = make_swarm(tmp_path, 1, ledger=2), tmp_path / "backup"
     async with running([folder]) as (node,):
         receipts = [await node.ledger.issue(1, "credit", id=str(n)) for n in range(5)]
-        shutil.copytree(folder, tmp_path / "killed")
+        shutil.copytree(folder, tmp_path / "killed", ignore=shutil.ignore_patterns("*.sock"))
     with contextlib.closing(sqlite3.connect(Home(tmp_path / "killed").ledger)) as file:
         assert file.execute("SELECT count(*) FROM items").fetchone() == (0,)
     ledger = Client(tmp_path / "killed").ledger

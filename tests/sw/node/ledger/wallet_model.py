@@ -107,6 +107,9 @@ class WalletRun:
     # Calls
 
     def _open_invoice(self, payer):
+        if self.swarm.machines.index(payer) >= self.layout.members:
+            # A successor goes on counting, since it would refuse its forerunner's ids.
+            self._numbers.setdefault(payer, max(self._numbers.values(), default=0))
         self._numbers[payer] += 1
         call_id = f"invoice {self._numbers[payer]}"
         # A node queues few transfers for other teams, and one that has left its swarm pays none.
