@@ -60,11 +60,7 @@ class Tenant:
             await self._service.events.await_change()
         failures = 0
         while True:
-            try:
-                pads = self._find_available(names, payment)
-            except Refused:  # the block that frees or makes a pad may be on its way
-                await catch_up(self._service)
-                pads = self._find_available(names, payment)
+            pads = await self._await_available(names, payment)
             ends = self._service.read_clock() + min(pad.output.amount for pad in pads)
             if receipt := await self._hand_over(pads, self._keeper.key.hex(), payment, failures):
                 return self._terms.grant(releases, Lease(receipt, ends, self._service.read_clock))
@@ -91,6 +87,18 @@ class Tenant:
                 free = min(coins, key=self._measure_wait)
                 self._check_free(free)
                 await self._settle(name.team, [free.id], [], "", failures=0)
+
+    async def _await_available(self, names: Sequence[PadName], payment: Transfer) -> list[Coin]:
+        """Return the pads that the node may take. Only a fresh ledger can refuse them."""
+        is_fresh = False
+        while True:
+            try:
+                return self._find_available(names, payment)
+            except Refused:  # the block that frees or makes a pad may be on its way
+                if is_fresh:
+                    raise
+            if not (is_fresh := not await catch_up(self._service)):
+                await self._service.events.await_change()
 
     def _find_available(self, names: Sequence[PadName], payment: Transfer) -> list[Coin]:
         if self._keeper.replicas[names[0].team].state.list_spent(payment):

@@ -182,6 +182,19 @@ async def test_a_late_receipt_or_a_release_meanwhile_gives_no_lease(tmp_path):
 
 @in_simulated_time
 @simulated
+async def test_a_node_that_is_cut_off_does_not_deny_a_pad_that_it_has_missed(tmp_path):
+    async with running(make_swarm(tmp_path, ledger=2)) as nodes:
+        split(3)
+        await asyncio.sleep(10)
+        await nodes[0].ledger.make_pad("dock", 30)
+        with pytest.raises(MayStillCommit):
+            await nodes[3].ledger.lease("dock", issuer=0, timeout=5)
+        split()
+        await nodes[3].ledger.lease("dock", issuer=0)
+
+
+@in_simulated_time
+@simulated
 async def test_a_fee_is_paid_once_and_only_with_its_lease(tmp_path):
     async def shun_west(transfer, spent):
         return 0 if spent and spent[0].asset == "lease:west" else None
