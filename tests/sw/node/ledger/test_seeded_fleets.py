@@ -4,7 +4,6 @@ import pytest
 
 from tests.sw.node.ledger import lease_runs, successor_runs
 from tmesh.node.ledger.call_ids import CallRecords
-from tmesh.node.ledger.tenant import Tenant
 from tmesh.payments import leases
 
 pytestmark = pytest.mark.slow
@@ -24,25 +23,8 @@ def test_each_invoice_is_paid_once_through_a_chain_of_dead_disks(tmp_path, seed)
     assert successor_runs.run_seed(tmp_path, seed)["inherited"] >= 2
 
 
-def allow_no_drift(monkeypatch):
-    monkeypatch.setattr(leases, "WAITED_TERMS", 1)
-
-
-def ignore_twins(monkeypatch):
-    """Members believe, and holders take, whichever twin is free."""
-
-    def find_free_twin(tenant, names, payment):
-        return [
-            min(tenant._keeper.store.find_pads(*name), key=tenant._measure_wait) for name in names
-        ]
-
-    def find_available(tenant, names, payment):
-        has_all = all(tenant._keeper.store.find_pads(*name) for name in names)
-        return (find_free_twin if has_all else original)(tenant, names, payment)
-
-    original = Tenant._find_available
-    monkeypatch.setattr(leases.PadRules, "_keeps_pad", lambda *_: True)
-    monkeypatch.setattr(Tenant, "_find_available", find_available)
+def free_pads_early(monkeypatch):
+    monkeypatch.setattr(leases, "WAITED_TERMS", 0.9)
 
 
 def inherit_nothing(monkeypatch):
@@ -63,8 +45,7 @@ def pay_before_the_sweep(monkeypatch):
 @pytest.mark.parametrize(
     ("runs", "plant", "breach"),
     [
-        (lease_runs, allow_no_drift, "overlap"),
-        (lease_runs, ignore_twins, "overlap"),
+        (lease_runs, free_pads_early, "overlap"),
         (successor_runs, inherit_nothing, "paid twice"),
         (successor_runs, pay_before_the_sweep, "paid twice"),
     ],
