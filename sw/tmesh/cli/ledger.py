@@ -1,16 +1,19 @@
 """`tmesh ledger`: its list of commands, and those that move coins through a running node."""
 
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated
 
 import typer
 
 from tmesh.cli.amounts import AmountCommand, parse_amount, parse_share
 from tmesh.cli.entry import keep_success
 from tmesh.cli.ledger_files import backup, merge, restore, sweep
+from tmesh.cli.ledger_leases import lease, make_pad, pads, release, remove_pad
 from tmesh.cli.ledger_options import (
+    DEFAULT_TIMEOUT,
     KEY_NAMES,
     ReceiptFile,
+    Timeout,
     expect_commit,
     report_commit,
     report_failure,
@@ -20,6 +23,7 @@ from tmesh.cli.node import Folder
 from tmesh.cli.options import AsJson
 from tmesh.cli.outputs import RECEIPT, check_proof_file
 from tmesh.cli.quick_command import QuickCommand
+from tmesh.node.ledger.commands import IssueCall, Order, PayCall, PayManyCall
 from tmesh.support.errors import InvalidInput
 
 Amount = Annotated[str, typer.Argument(help="A positive whole number.")]
@@ -39,9 +43,6 @@ CallId = Annotated[
     str | None,
     typer.Option("--id", help="Any text. Repeated commands with one id take effect only once."),
 ]
-Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
-
-_DEFAULT_TIMEOUT = 60.0
 
 ledger = typer.Typer(no_args_is_help=True, help="The swarm's ledger of transfers.")
 
@@ -58,15 +59,15 @@ def issue(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Create an amount of the node's own asset.
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
-    _send_order("issue", order, folder, call_id, timeout, receipt, as_json)
+    order = IssueCall(parse_amount(amount), asset, to, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
 @ledger.command(cls=AmountCommand)
@@ -80,15 +81,15 @@ def pay(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Pay from the node's coins.
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"amount": parse_amount(amount), "asset": asset, "to": to, "memo": memo, "team": team}
-    _send_order("pay", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+    order = PayCall(parse_amount(amount), asset, to, issuer, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
 @ledger.command(cls=QuickCommand)
@@ -104,31 +105,23 @@ def pay_many(
     team: Team = None,
     call_id: CallId = None,
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Pay several payees by one transfer, so that either all get their amount or none.
 
     The exit status is 0 for a commit, 1 for a final refusal, and 124 if it may still commit.
     """
-    order = {"payees": list(map(parse_share, payees)), "asset": asset, "memo": memo, "team": team}
-    _send_order("pay_many", order | {"issuer": issuer}, folder, call_id, timeout, receipt, as_json)
+    order = PayManyCall(list(map(parse_share, payees)), asset, issuer, memo, team, call_id, timeout)
+    _send_order(order, folder, receipt, as_json)
 
 
-def _send_order(
-    call: Literal["issue", "pay", "pay_many"],
-    order: dict[str, Any],
-    folder: Path,
-    call_id: str | None,
-    timeout: float,
-    receipt: Path | None,
-    as_json: bool,
-) -> None:
+def _send_order(order: Order, folder: Path, receipt: Path | None, as_json: bool) -> None:
     from tmesh.node.ledger.requests import LedgerRequests, choose_id
 
     check_proof_file(RECEIPT, receipt)
-    with expect_commit(call_id := choose_id(call_id), as_json):
-        commit = LedgerRequests(folder).send_order(call, id=call_id, timeout=timeout, **order)
+    with expect_commit(call_id := choose_id(order.id), as_json):
+        commit = LedgerRequests(folder).transfer(order._replace(id=call_id))
         keep_success()
     report_commit(commit, folder, receipt, as_json)
 
@@ -144,7 +137,7 @@ def submit(
         ),
     ],
     receipt: ReceiptFile = None,
-    timeout: Timeout = _DEFAULT_TIMEOUT,
+    timeout: Timeout = DEFAULT_TIMEOUT,
     as_json: AsJson = False,
 ) -> None:
     """Have a block judge a transfer that an application has built.
@@ -188,7 +181,7 @@ def deposit(
     report_commit(describe_receipt(paid), folder, None, as_json)
 
 
-for _query in (balance, coins, lookup, receipt):
+for _query in (balance, coins, lookup, receipt, make_pad, remove_pad, lease, release, pads):
     ledger.command(cls=QuickCommand)(_query)
 for _command in (history, watch, backup, restore, sweep, merge):
     ledger.command()(_command)
