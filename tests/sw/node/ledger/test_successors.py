@@ -80,6 +80,20 @@ async def test_two_newcomers_of_one_change_both_refuse_the_ids_of_both_leavers(t
                 await check_inherited(node.ledger, call_id, receipt)
 
 
+@pytest.mark.parametrize(("count", "leavers"), [(8, (3, 7)), (9, (8,))], ids=["swap", "no team"])
+@simulated
+async def test_a_successor_refuses_the_ids_of_a_team_that_it_only_follows(tmp_path, count, leavers):
+    folders = make_teams(tmp_path, "all", count=count, ledger=2, a=range(4), b=range(4, 8))
+    async with running(folders) as nodes:
+        await nodes[0].ledger.issue(30, "credit", to=leavers[0])
+        await asyncio.sleep(1)
+        paid = await nodes[leavers[0]].ledger.pay(30, "credit", 1, id="rent")
+        await asyncio.sleep(1)
+    async with running(await replace(folders, *leavers)) as nodes:
+        (successor,) = [node for node in nodes if node.agent == leavers[-1]]
+        await check_inherited(successor.ledger, "rent", paid)
+
+
 @simulated
 async def test_a_further_member_inherits_nothing(tmp_path):
     folders = make_swarm(tmp_path, ledger=2)
