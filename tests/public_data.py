@@ -14,6 +14,7 @@ SOURCES = {
     "grenoble-radio": "atiselsts/6tisch-simulator",
     "mrclam-6": "ericguerrero/MUSI-lab-session-1, folder data/MRCLAM_Dataset6",
     "nickel-orientations": "cran/rotations",
+    "noise-vectors": "mcginty/snow, folder tests/vectors",
     "noisy-images": "rgeirhos/generalisation-humans-DNNs",
     "pose-graphs": "mit-acl/dpgo",
     "quadrotor-imus": "ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors",

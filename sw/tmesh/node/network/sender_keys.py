@@ -16,8 +16,9 @@ from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire.encoding import octets
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.node.network.exchange import BURST, RATE, SILENCE
+from tmesh.node.network.noise import TAG_BYTES
 from tmesh.node.network.replay_window import ReplayWindow
-from tmesh.node.network.session import DATAGRAM_BYTES, NONCE_BYTES, TAG_BYTES, VERSION
+from tmesh.node.network.session import DATAGRAM_BYTES, NONCE_BYTES, VERSION
 
 #: Version, sender and counter.
 _HEAD = struct.Struct(">BI6s")

@@ -138,7 +138,7 @@ class UdpWire:
             problem = f"cannot resolve {name}: {_describe_error(error)}"
             self._note_problem(peer.number, name, problem)
         else:
-            if not peer.session.ready:  # a proven address stays until another one is proven
+            if peer.heard is None:  # a proven address stays until another one is proven
                 peer.address = peer.candidates[0]
             self._note_problem(peer.number, name, None)
 
