@@ -19,6 +19,10 @@ from tmesh.node.network.replay_window import ReplayWindow
 #: Seconds after which the initiator asks for new keys, and after which both ends forget keys.
 RENEWAL, LIFETIME = 120.0, 180.0
 
+#: Seconds after which the initiator abandons a handshake. The responder's keys are older than the
+#: initiator's by at most so much, and must still last until the renewal.
+PATIENCE = 20.0
+
 #: A *run id* is drawn at each start of an agent. It is the payload of both messages.
 RUN_BYTES = 16
 
@@ -83,18 +87,19 @@ class KeyRing:
         #: The keys that seal data, and those before them.
         self.current: Keys | None = None
         self._former: Keys | None = None
-        #: The initiator's open handshake.
+        #: The initiator's open handshake, and the time of its start.
         self._handshake: Handshake | None = None
+        self._begun = 0.0
         #: The responder's newest keys, until the initiator has used them.
         self._pending: Keys | None = None
         #: This end's message, for as long as the peer may lack it, and the peer's last one.
         self.offer = self._taken = NO_OFFER
 
-    def begin(self) -> None:
+    def begin(self, now: float) -> None:
         """Begin a handshake, if that is this end's part and none is open."""
         if self.is_initiator and self._handshake is None:
             self._handshake = Handshake(*self._identity, is_initiator=True)
-            self.offer = self._handshake.write(self._run)
+            self.offer, self._begun = self._handshake.write(self._run), now
 
     def wants(self, offer: bytes) -> bool:
         """Tell whether `take` has any use for the peer's offer."""
@@ -138,12 +143,14 @@ class KeyRing:
 
     def age(self, now: float) -> None:
         """Forget the keys that have reached their `LIFETIME`, and begin a `RENEWAL` that is due."""
+        if self._handshake and now - self._begun >= PATIENCE:
+            self._handshake, self.offer = None, NO_OFFER
         if self._former and now - self._former.made >= LIFETIME:
             self._former = None
         if self._pending and now - self._pending.made >= LIFETIME:
             self._pending, self.offer, self._taken = None, NO_OFFER, NO_OFFER
         if self.current and now - self.current.made >= RENEWAL:
-            self.begin()
+            self.begin(now)
             if now - self.current.made >= LIFETIME:
                 self.current = None
 

@@ -126,6 +126,20 @@ def test_keys_end_after_three_minutes_if_no_hello_passes():
     assert set(line.sent[first:]) <= set(line.arrived)
 
 
+@pytest.mark.parametrize("outage", [30, 100, 170])
+def test_a_handshake_that_an_outage_interrupts_leaves_both_ends_with_keys_of_one_age(outage):
+    line = Line()
+    hello = line.nodes[1].tick(0)[0].data
+    for to in 0, 1:  # the responder gets the first message, and its answer is lost
+        hello = line.nodes[to].receive(hello, HOMES[1 - to], 0)[0].data
+    line.loss = 1
+    line.run(outage, is_talking=False)
+    line.loss = 0
+    line.run(200)
+    line.run(1, is_talking=False)
+    assert sorted(line.arrived) == line.sent
+
+
 def test_replays_cost_no_key_exchange(monkeypatch):
     line = Line()
     line.run(2)
