@@ -3,6 +3,8 @@
 A *bridge* is a link that lies on no cycle. A false one turns all frames behind it, unnoticed.
 """
 
+from collections.abc import Collection, Sequence
+
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
@@ -29,3 +31,9 @@ def is_unchecked(framed: BoolArray, ends: IntArray, trusted: BoolArray | None = 
         holds |= trusted[inside]
     largest = np.bincount(links.adjacency.span_forest(holds).roots[framed]).max()
     return bool(3 * (count - largest) > count)
+
+
+def has_unchecked_frames(agents: Collection[int], links: Sequence[tuple[int, int]]) -> bool:
+    """Apply `is_unchecked` to the `agents` with a frame, and the kept `links`."""
+    ends = np.array(links, np.int64).reshape(-1, 2).T
+    return is_unchecked(np.isin(np.arange(ends.max(initial=0) + 1), list(agents)), ends)

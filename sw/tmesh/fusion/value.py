@@ -61,10 +61,20 @@ class Value:
         encoded = bytes([kind.code, backed]) + kind.encode_answer(answer)
         return cls(encoded, kind.name, backed, kind.is_contested(answer), answer)
 
+    def __bool__(self) -> bool:
+        """A transaction's value is true only as a backed commit, and so is whatever holds it."""
+        ruling = get_ruling(self)
+        return ruling is None or (self.backed and bool(ruling))
+
     @property
     def ambiguous(self) -> bool:
         """Whether a grossly different map or set of frames explains the evidence nearly as well."""
         return bool(self.kind) and KINDS[self.kind].is_ambiguous(self.answer)
+
+    @property
+    def unchecked(self) -> bool:
+        """Whether frames are unbacked only because too few agents have one that a cycle checks."""
+        return self.kind == "frames" and bool(self.answer.unchecked)
 
     @property
     def reasons(self) -> Mapping[int, Any]:
@@ -148,7 +158,7 @@ def respell_name(value: Value, *evidence: object) -> Value:
 
     The value keeps its bytes, and so its digest.
     """
-    if ruling := get_ruling(value):
+    if (ruling := get_ruling(value)) is not None:
         for entry in evidence:
             if isinstance(entry, Transaction) and is_ruling_on(ruling, entry.name):
                 return dataclasses.replace(value, answer=Ruling(entry.name, ruling.verdict))

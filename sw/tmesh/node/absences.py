@@ -11,7 +11,7 @@ _MAX_MISSES = 13
 class Absences:
     """Ends a member's absence at its first later sign of life. Times are in seconds.
 
-    A member may send heartbeats but no openings, as an older release does for a newer kind.
+    A member may send heartbeats but no openings, as a node does that lacks a plug-in's kind.
     Awaiting it would cost each decision a window. After further misses in a row, a sign of life
     therefore counts only 1, 3, 7 … seconds later, unless the member was unreachable in between.
     """

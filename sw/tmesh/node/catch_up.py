@@ -3,8 +3,6 @@
 Two nodes compare the ids of their final decisions (`tmesh.consensus.wire.reconciliation`), and each
 asks for the certificates that it lacks. A message is the CBOR array of its version, its kind and a
 body.
-
-Transactions are compared in a second exchange, which a node that holds any invites.
 """
 
 import enum
@@ -14,7 +12,6 @@ import cbor2
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.wire.encoding import array, loaded, number, octets, shown
-from tmesh.consensus.wire.reconciliation import Reconciler, is_first_message
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
@@ -32,8 +29,6 @@ class MessageKind(enum.IntEnum):
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
     CERTIFICATES = 6  # certificates, as bytes
-    HAS_TRANSACTIONS = 7  # empty bytes; invites the receiver to compare those too
-    TRANSACTION_RANGES = 8  # a message of their `Reconciler`
 
 
 class CatchUp:
@@ -64,14 +59,7 @@ class CatchUp:
         number("version", version, least=VERSION, below=VERSION + 1)
         match kind:
             case MessageKind.RANGES:
-                yield from self._compare_ids(self._archive.reconciler, kind, body)
-                if self._archive.has_transactions and is_first_message(body):
-                    yield _encode_message(MessageKind.HAS_TRANSACTIONS, b"")
-            case MessageKind.HAS_TRANSACTIONS:
-                ranges = self._archive.transaction_reconciler.open()
-                yield _encode_message(MessageKind.TRANSACTION_RANGES, ranges)
-            case MessageKind.TRANSACTION_RANGES:
-                yield from self._compare_ids(self._archive.transaction_reconciler, kind, body)
+                yield from self._compare_ids(body)
             case MessageKind.WANTED:
                 certificates = list[bytes]()
                 for encoded in self._read_requested(body):  # the archive verifies each
@@ -91,11 +79,11 @@ class CatchUp:
             case _:
                 raise InvalidInput(f"message: there is no kind {shown(kind)}")
 
-    def _compare_ids(self, own: Reconciler, kind: MessageKind, body: object) -> Iterator[bytes]:
+    def _compare_ids(self, body: object) -> Iterator[bytes]:
         """Answer a peer's ranges, and ask for the certificates that they reveal."""
-        answer, _, lacking = own.answer(octets("ranges", body))
+        answer, _, lacking = self._archive.reconciler.answer(octets("ranges", body))
         if answer is not None:
-            yield _encode_message(kind, answer)
+            yield _encode_message(MessageKind.RANGES, answer)
         if wanted := [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]:
             yield _encode_message(MessageKind.WANTED, wanted)
 
@@ -103,7 +91,8 @@ class CatchUp:
         """Yield the encoded certificates that a peer's request lists, as many as fit one reply."""
         size = 0
         for decision in array("wanted", body)[:WANTED]:
-            if certificate := self._archive.read_intact(octets("decision", decision, 32)):
+            certificate = self._archive.read_intact(octets("decision", decision, 32))
+            if certificate is not None:
                 data = certificate.encoded
                 if size and size + len(data) > BYTES:
                     return

@@ -101,7 +101,7 @@ class Participation:
 
     def mark_stood(self, certificate: ValueCertificate) -> ValueCertificate:
         """Set a certificate's field `stood`, if its slot had a provisional value."""
-        if provisional := self._provisionals.get(certificate.slot):
+        if (provisional := self._provisionals.get(certificate.slot)) is not None:
             stood = has_stood(provisional, certificate.verdict)
             return dataclasses.replace(certificate, stood=stood)
         return certificate

@@ -47,7 +47,7 @@ def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
 def summarise_final(certificate: Certificate, cause: Undecided | None) -> dict[str, Any]:
     """Return a certificate's row in the status. That of a transaction has its verdict."""
     row: dict[str, Any] = {"decision": certificate.name, "outcome": certificate.label}
-    if isinstance(certificate, ValueCertificate) and get_ruling(certificate.verdict):
+    if isinstance(certificate, ValueCertificate) and get_ruling(certificate.verdict) is not None:
         fields = describe_result(dataclasses.replace(certificate, cause=cause))
         row |= {"resource": fields["resource"], "number": fields["number"], **fields["value"]}
         row["cause"] = fields.get("cause")

@@ -44,7 +44,10 @@ def call_fuse(mesh: SeededMesh) -> BackedFrames:
     for (i, j), rotation in zip(mesh.pairs.tolist(), mesh.rotations, strict=True):
         links[i][j] = rotation
     fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links], arithmetic=ARITHMETIC)
-    return list_frames((fused.verdict.backed and not fused.ambiguous and fused.value) or {})
+    # Like the other programs, this counts frames that only lack a check. Up to 0.14.0, their value
+    # was backed.
+    is_usable = fused.verdict.backed or getattr(fused.verdict, "unchecked", False)
+    return list_frames((is_usable and not fused.ambiguous and fused.value) or {})
 
 
 def call_command(mesh: SeededMesh) -> BackedFrames:

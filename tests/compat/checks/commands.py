@@ -89,11 +89,13 @@ def check_campaign(expected: Any) -> None:
 
 
 def verify(file: str) -> list[Any]:
-    """Return the results in a genuine file. Only a lone one that says why may have the status 1."""
+    """Return the results in a genuine file. The status 1 must come with its reason."""
     with contextlib.redirect_stdout(io.StringIO()) as output:
         status = main(["verify", *file.split(), "--swarm", "swarm.json", "--json"])
     results = [json.loads(line) for line in output.getvalue().splitlines()]
-    assert status == ("it is genuine, but" in results[0].get("error", ""))
+    assert status == ("it is genuine, but" in results[-1].get("error", ""))
+    if "unbacked" in results[-1]:  # this line follows the ticks of a recording
+        assert results.pop()["unbacked"] == sum(not tick["backed"] for tick in results)
     return results
 
 

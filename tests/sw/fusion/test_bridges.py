@@ -42,7 +42,7 @@ def test_one_link_may_hold_a_third_of_the_frames(sizes, is_backed):
     links = [{j: Rotation.identity() for i, j in pairs if i == me} for me in range(sum(sizes))]
     fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links])
     assert len(fused.value) == sum(sizes)
-    assert (fused.backed, fused.verdict.backed) == (is_backed, True)
+    assert (fused.backed, fused.verdict.backed) == (is_backed, is_backed)
 
 
 def test_a_result_without_any_frame_is_not_backed():

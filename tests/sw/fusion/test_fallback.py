@@ -16,6 +16,7 @@ from tests.sw.cores import open_modelled
 from tests.sw.fusion.vectors import EVIDENCE
 from tests.sw.modelled_board import ModelledBoard
 from tmesh.core.config import CONFIGS
+from tmesh.core.isa.commands import Command
 from tmesh.fusion import fallback
 from tmesh.fusion.batches import fuse_each
 
@@ -113,3 +114,27 @@ def test_a_stream_tells_that_model_fuses_it(tmp_path):
     scenario = tmp_path / "stream.toml"
     scenario.write_text('agents = 4\nhertz = 2\nseconds = 2\nquestion.kind = "attitude"', "utf-8")
     assert "lacks a unit, so `model` fuses" in run_beside("ecpix5-trail", "run", scenario)
+
+
+def spoil_results(command, reply):
+    if command not in (Command.IDENTIFY, Command.COUNTER):
+        reply[2:] ^= 1 << 13
+
+
+@pytest.mark.parametrize("fault", [None, spoil_results], ids=["honest", "false"])
+def test_model_counts_if_an_ethernet_board_differs(fault, caplog):
+    certificates = SignedSwarm([range(5), range(2, 7)])
+
+    def compute(core):
+        fused = [tmesh.fuse(EVIDENCE[kind], device=core) for kind in ("transaction", "attitude")]
+        found = tmesh.find_frames(PAIRS, ROTATIONS, device=core)
+        glued = tmesh.glue(certificates.certify_all(), certificates.genesis, device=core)
+        values = [each.verdict for each in fused], found.frames.as_quat().tolist(), glued.digest
+        return values, {each.fallback for each in (*fused, found, glued)}
+
+    with ModelledBoard("ecpix5-tensor") as board, tmesh.open_core(board.device) as core:
+        board.fault = fault
+        values, causes = compute(core)
+    assert values == compute(tmesh.open_core())[0]
+    assert causes - {"capacity"} == {"mismatch" if fault else ""}  # a false flag means an overflow
+    assert ("wrong result" in caplog.text) == bool(fault)

@@ -201,7 +201,7 @@ def test_a_value_has_the_specified_bytes() -> None:
         ("00 01 ffff03", "lower end must be from 0 to 65534"),
         ("00 01 05 05", "higher end must be from 6 to 65535"),
         ("00 02 0001 0001", "links must ascend"),
-        ("00 00 00", "ambiguous must be from 1 to 1"),
+        ("00 00 00", "doubt must be from 1 to 2"),
     ],
 )
 def test_a_value_beyond_a_limit_is_refused(body: str, reason: str) -> None:

@@ -71,3 +71,5 @@ def list_omissions(glued: GluedFrames) -> Iterator[str]:
         yield "the frames are not backed: the teams' overlaps contradict each other"
     elif glued.granted.any() and not glued.settled:
         yield "the frames are not backed: the teams' rotations had not settled"
+    elif glued.unchecked:
+        yield "the frames are not backed: over a third come only from teams with unchecked frames"

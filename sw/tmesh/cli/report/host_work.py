@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
 #: What each cause of a fallback says of the device. Only the first that applies is told.
 _CAUSES = {
+    "mismatch": "has given a wrong result",
     "unsupported": "lacks the unit",
     "capacity": "is too small for this swarm",
     "eigenvalues": "has no eigensolver",

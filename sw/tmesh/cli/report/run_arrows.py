@@ -46,7 +46,7 @@ def aim_arrows(result: SectionResult, answer: Answer) -> tuple[Arrows, Arrows]:
     aim = {"frames": _aim_frames, "choice": _aim_choices, "point": _aim_points}
     before, after = aim.get(answer.question.kind, _aim_directions)(result, answer)
     if answer.value is None:
-        after = Arrows("inconclusive" if answer.certificate else "no certificate", {})
+        after = Arrows("no certificate" if answer.certificate is None else "inconclusive", {})
     return before, after
 
 

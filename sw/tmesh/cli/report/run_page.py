@@ -89,7 +89,7 @@ def _fill_template(scenario: Scenario, seed: int, path: Path, **parts: str) -> N
 
 def _render_answer(result: SectionResult, answer: Answer) -> str:
     kind, rows = answer.question.kind, section_summary.list_answer_rows(result, answer)
-    if certificate := answer.certificate:
+    if (certificate := answer.certificate) is not None:
         epoch = f"s of simulated time, in epoch {certificate.epoch}"
         digest = f"bytes, for the value with digest {certificate.verdict.digest.hex()[:16]}…"
         rows.append(("final after", f"{max(answer.decided_at.values()):,.3f}", epoch))

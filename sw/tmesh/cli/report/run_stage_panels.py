@@ -45,7 +45,7 @@ class StageScene:
     @classmethod
     def collect(cls, result: SectionResult, answer: Answer) -> Self | None:
         """Return the scene of `answer`, or None if it has no such record."""
-        if not (answer.fused and (stages := answer.fused.stages)):
+        if answer.fused is None or not (stages := answer.fused.stages):
             return None
         vectors = stages.read_bloch_vectors(common=True)
         lengths = np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9)

@@ -108,6 +108,10 @@ class Deciders(NamedTuple):
         """The number of signatures in a lock or certificate."""
         return quorum(self.size, self.faults)
 
+    def count_witnesses(self, rule: int) -> int:
+        """Return the agents with evidence that a slot waits for, under the `rule` of its swarm."""
+        return min(max(rule, self.faults + 1), self.size - self.faults)
+
     @property
     def needed(self) -> int:
         """The number of agents that must hear each other to decide."""

@@ -186,7 +186,8 @@ class BroadcastRelay(BaseRelay):
             return
         if gossip.asks:
             self._owes_lock = True
-            self._station.charge(source, len(self._ballot.best.encoded) if self._ballot.best else 0)
+            best = self._ballot.best
+            self._station.charge(source, 0 if best is None else len(best.encoded))
         if gossip.subscribed and not self._owes_all:
             self._owes_all = True
             self._charge_items(source, self._introduce_slot())
@@ -243,7 +244,7 @@ class BroadcastRelay(BaseRelay):
             if mask >> scope.me & 1 and topic.form != Form.EXHIBIT
         }
         fresh, self._pushed, scope.has_signed = sorted(own - self._pushed), own, False
-        if best and best is not self._pushed_lock and best.topic in self._pool.withheld:
+        if best is not None and best is not self._pushed_lock and best.topic in self._pool.withheld:
             is_small = len(best.encoded) < min(PUSHED_BYTES, self._station.frame_bytes)
             lock = best.encoded if is_small else b""
         self._pushed_lock = best
@@ -290,7 +291,8 @@ class BroadcastRelay(BaseRelay):
         It doubles, or jumps to its limit once all neighbours agree. It does not jump while votes
         are summed, since no status shows their progress.
         """
-        is_idle = self._do_all_agree() and not (self._pool.withheld and self._ballot.best)
+        withholds_lock = self._pool.withheld and self._ballot.best is not None
+        is_idle = self._do_all_agree() and not withholds_lock
         self._pause = LONGEST_PAUSE if is_idle else min(2 * self._pause, LONGEST_PAUSE)
         self._send_status(self._compare_openings() if self._final_at is None else {})
 

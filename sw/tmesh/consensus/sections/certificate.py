@@ -18,7 +18,7 @@ from tmesh.consensus.wire.encoding import array, check_version, loaded, octets, 
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.fusion import Value
-from tmesh.fusion.value import is_commit_of
+from tmesh.fusion.value import get_ruling, is_commit_of
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 
 DOMAIN = "tmesh slot certificate 1"
@@ -75,6 +75,10 @@ class SlotCertificate:
             signers=self.signers,
             signatures=self.signatures,
         )
+
+    def __bool__(self) -> bool:
+        """That of a transaction is true only as a final commit. Test for None by ``is``."""
+        return bool(self.verdict) and (self.final or get_ruling(self.verdict) is None)
 
     def commits(self, name: str) -> bool:
         """Tell whether this is the final, backed commit of the transaction `name`."""

@@ -68,6 +68,9 @@ class Provisional:
         """The preliminary result: a label, array, rotation or frames; None if inconclusive."""
         return self.verdict.result
 
+    def __bool__(self) -> bool:
+        return bool(self.verdict)
+
     def commits(self, name: str) -> bool:
         """Return False, since only a certificate commits a transaction."""
         return False

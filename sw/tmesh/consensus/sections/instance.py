@@ -220,7 +220,8 @@ class Instance:
         epoch's timers.
         """
         section, ballot = self.section, self.ballot
-        is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
+        has_lock = ballot.best is not None or self._find_inherited() is not None
+        is_voting = ballot.state.epoch > 1 or has_lock
         is_running = section.has_enough_witnesses or is_voting
         if not section.window_started and is_running and not section.awaits_own_opening:
             section.start_window()
@@ -254,7 +255,9 @@ class Instance:
         return self.scope.agent.mandate.find_inherited(self.scope.slot)
 
     def _collapse(self, collapse: Collapse, callback: Callable[[Value], None]) -> None:
-        if known := self._find_inherited() or self._last_collapse.get(collapse.token):
+        if (known := self._find_inherited()) is None:
+            known = self._last_collapse.get(collapse.token)
+        if known is not None:
             callback(known)
             return
         if collapse.token not in self._collapsing:
@@ -272,7 +275,9 @@ class Instance:
 
     def _attest_early(self) -> None:
         """Attest at once an inherited lock's value, or a label that n − f agents favour."""
-        if value := self._find_inherited() or self.section.find_early_value():
+        if (value := self._find_inherited()) is None:
+            value = self.section.find_early_value()
+        if value is not None:
             self._attest(1, self.section.has_opened, value)
 
     def _start_epoch_timers(self, epoch: int) -> None:
@@ -286,7 +291,8 @@ class Instance:
     def _propose(self, epoch: int) -> None:
         # Proposals are not journalled, so the agent may have signed one before it resumed.
         if self._resumed_epoch < epoch == self.ballot.state.epoch:
-            proposal = self.ballot.best or Listing.of_section(self.section.items)
+            best = self.ballot.best
+            proposal = Listing.of_section(self.section.items) if best is None else best
             body = encode_proposal(proposal)
             self.scope.sign_item(Topic(Form.PROPOSAL, epoch), body, durable=False)
             self._exhibit_section(epoch)

@@ -45,6 +45,9 @@ class GluedFrames:
     #: The pairs of teams that their overlap does not link, because its agents take two sides,
     #: there or in another overlap, and no triangle of teams confirms the larger one.
     contested: tuple[tuple[str, str], ...] = ()
+    #: Whether over a third of the frames of part 0 come only from teams whose own are unchecked.
+    unchecked: bool = False
+    fallback: str = ""  #: why `model` has computed in the device's place, as in `Fused.fallback`
 
     @property
     def granted(self) -> BoolArray:
@@ -59,8 +62,8 @@ class GluedFrames:
 
     @property
     def backed(self) -> bool:
-        """Whether there are frames, and they have settled and are not ambiguous."""
-        return self.settled and not self.ambiguous and bool(self.granted.any())
+        """Whether there are frames, which have settled, and are neither ambiguous nor unchecked."""
+        return self.settled and not (self.ambiguous or self.unchecked) and bool(self.granted.any())
 
     def list_part_sizes(self) -> list[int]:
         """Count the agents of each part."""
@@ -73,6 +76,7 @@ class GluedFrames:
             "backed": self.backed,
             "ambiguous": self.ambiguous,
             "settled": self.settled,
+            "unchecked": self.unchecked,
             "sections": [
                 {"resource": Slot(slot.resource).name, "number": slot.number, "digest": value.hex()}
                 for slot, value in self.sections.items()
@@ -84,6 +88,7 @@ class GluedFrames:
             "local_frames": self.local_frames.as_quat(canonical=True, scalar_first=True).tolist(),
             "operations": self.operations,
             "host_operations": self.host_operations,
+            "fallback": self.fallback,
             "cut_teams": list(self.cut_teams),
             "contested": [list(pair) for pair in self.contested],
         }
@@ -108,6 +113,8 @@ class GluedFrames:
             host_operations=fields["host_operations"],
             cut_teams=tuple(fields.get("cut_teams", ())),  # a stored gluing of 0.9.0 lacks both
             contested=tuple((first, second) for first, second in fields.get("contested", ())),
+            unchecked=fields.get("unchecked", False),
+            fallback=fields.get("fallback", ""),
         )
 
     def __repr__(self) -> str:

@@ -114,12 +114,6 @@ class Reconciler:
         return hashlib.sha256(data).digest()[:_FINGERPRINT_BYTES]
 
 
-def is_first_message(message: bytes) -> bool:
-    """Tell whether a message stems from `Reconciler.open`. Raises `InvalidMessage` if malformed."""
-    first = _decode_ranges(message)[0]
-    return (first.low, first.high, first.ids) == (b"", _LAST, None)
-
-
 def _find_separator(a: bytes, b: bytes) -> bytes:
     """Return the shortest prefix of `b` that sorts after `a`, for ids a < b."""
     size = next(n for n in range(1, ID_BYTES + 1) if a[:n] != b[:n])

@@ -3,7 +3,7 @@
 import dataclasses
 import unicodedata
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -81,12 +81,32 @@ class Transaction:
             raise InvalidInput(f"belief must be from 0 to 1, not {self.belief}")
 
 
+class _VerdictWord(str):
+    """The word of a verdict. Plain text would let ``if result.verdict:`` pass for an abort."""
+
+    __slots__ = ()
+
+    def __bool__(self) -> bool:
+        return self == "commit"
+
+
+def spell_verdict(verdict: Verdict) -> Verdict:
+    """Return a verdict as text that is true only for a commit."""
+    return cast(Verdict, _VerdictWord(verdict))
+
+
 @dataclasses.dataclass(frozen=True)
 class Ruling:
     """The result of a transaction. Before you act on it, call its certificate's `commits`."""
 
     name: str  #: the name with most witnesses
-    verdict: Verdict  #: "commit", "abort" or "undecided"
+    verdict: Verdict  #: "commit", "abort" or "undecided"; only the first is true
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "verdict", spell_verdict(self.verdict))
+
+    def __bool__(self) -> bool:
+        return bool(self.verdict)
 
 
 def is_ruling_on(ruling: Ruling, name: str) -> bool:

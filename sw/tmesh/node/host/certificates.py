@@ -117,7 +117,7 @@ class Certificates:
 def _summarise(certificate: Certificate) -> str:
     """Describe a certified value for the log: a label, a verdict, or else its first numbers."""
     if isinstance(certificate, ValueCertificate) and not certificate.labels:
-        if ruling := get_ruling(certificate.verdict):
+        if (ruling := get_ruling(certificate.verdict)) is not None:
             return format_ruling(ruling.name, ruling.verdict)
         value = describe_value(certificate.verdict)["value"]
         return "inconclusive" if value is None else reprlib.repr(value)

@@ -57,7 +57,9 @@ class Decisions:
         if self._runtime.archive.is_final(slot):
             return False
         instance = self._agent.instances.get(slot.id)
-        is_passed_over = instance and instance.ballot.best and not instance.section.has_opened
+        is_passed_over = (
+            instance and instance.ballot.best is not None and not instance.section.has_opened
+        )
         effects = self._voter.submit(self._agent.believe, slot, evidence)
         self._voter.act(effects)
         return Late(slot) not in effects and not is_passed_over

@@ -298,7 +298,7 @@ class _SlotView(Mapping[bytes, SlotCertificate]):
         return slot_id in self._blocks or slot_id in self._archive
 
     def __iter__(self) -> Iterator[bytes]:
-        return (key for key in self._archive if self.get(key))
+        return (key for key in self._archive if self.get(key) is not None)
 
     def __len__(self) -> int:
         return sum(1 for _ in self)

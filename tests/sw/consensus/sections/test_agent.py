@@ -384,6 +384,8 @@ def test_a_tally_is_answered_to_the_neighbour_that_sent_it():
     root, child, *others = draw_order(PAD.id, 0b1111)[::-1]
     swarm = Swarm(scripted=[child, *others], scheme=STAND_IN)
     swarm.call(root, "open", PAD, "east")
+    swarm.inject_gossip(child, root, swarm.sign_opening(child, "east"))  # the second witness
+    swarm.run_until(0.02)
     agent, question = swarm.hosts[root].agent, Tally(0, 1, root, True, Form.ATTEST, ())
     for receivers in ({child, *others}, {child}):  # its first tally announces the root to all
         (hold,) = agent.receive(

@@ -142,6 +142,8 @@ class Star(Swarm):
         self.root, *self.children = list_roots(64)
         super().__init__(64, scripted=self.children, scheme=STAND_IN)
         self.call(self.root, "open", PAD, "east")
+        openings = (self.sign_opening(child, "east") for child in sorted(self.children)[:21])
+        self.inject_gossip(self.children[0], self.root, *openings)  # with the root, f + 1
 
     def send_vote(self, child, **changes):
         signature = self.sign_item(child, ATTEST, EAST.digest).signature

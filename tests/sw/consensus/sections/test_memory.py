@@ -71,7 +71,7 @@ def test_a_flood_of_slots_fills_only_the_quota_of_its_author() -> None:
 
 
 @pytest.mark.usefixtures("small_quotas")
-def test_abstentions_free_no_quota_for_a_flood_during_a_partition() -> None:
+def test_a_lone_liars_flood_keeps_to_its_quota_and_decides_nothing() -> None:
     swarm = Swarm(scripted=[3])
     swarm.island = {0}
     for first in range(0, 20, 4):
@@ -80,7 +80,8 @@ def test_abstentions_free_no_quota_for_a_flood_during_a_partition() -> None:
     assert len(swarm.hosts[0].agent.instances) == 4
     swarm.island = set()
     swarm.run_until(30)
-    assert not swarm.hosts[0].agent.instances
+    assert len(swarm.hosts[0].agent.instances) == 4
+    assert not swarm.hosts[0].agent.certificates
 
 
 @pytest.mark.usefixtures("small_quotas")

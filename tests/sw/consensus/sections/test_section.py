@@ -27,8 +27,8 @@ class Collector(Bench):
         return self.section.try_closing()
 
 
-@pytest.mark.parametrize(("witnesses", "needed"), [(1, 1), (3, 3), (7, 5)])
-def test_the_window_needs_its_witnesses_but_at_most_n_minus_f(witnesses, needed):
+@pytest.mark.parametrize(("witnesses", "needed"), [(1, 3), (4, 4), (7, 5)])
+def test_the_window_needs_its_witnesses_but_from_f_plus_1_to_n_minus_f(witnesses, needed):
     bench = Collector(witnesses=witnesses)
     bench.glue(None, 6)
     bench.glue("east", *range(1, needed))

@@ -37,6 +37,7 @@ def test_a_chain_agrees_on_the_median_and_falls_silent() -> None:
 def test_agents_without_evidence_abstain_when_the_window_ends() -> None:
     swarm = Swarm()
     swarm.call(0, "open", PAD, "east")
+    swarm.call(2, "open", PAD, {"east": 0.4, "west": 0.6})
     swarm.run_until(1.9)
     assert swarm.list_effects(1, Asked) == [Asked(PAD)]
     assert swarm.list_results() == 4 * [None]
@@ -72,11 +73,11 @@ def test_the_last_belief_survives_a_restart_and_waits_for_an_opening() -> None:
 def test_a_caller_after_the_window_learns_that_it_is_late() -> None:
     swarm = Swarm(scripted=[3])
     swarm.call(0, "open", PAD, Point([30]))
-    swarm.run_until(1.9)
+    swarm.run_until(5)  # the window starts with the second witness
     swarm.call(1, "open", PAD, Point([20]))
-    swarm.run_until(2.1)
+    swarm.run_until(7.1)
     swarm.call(2, "open", PAD, Point([40]))
-    swarm.run_until(3)
+    swarm.run_until(8)
     assert [swarm.list_effects(agent, Late) for agent in range(3)] == [[], [], [Late(PAD)]]
     assert swarm.list_results() == 3 * [20]
 
@@ -105,7 +106,7 @@ def test_a_double_opening_becomes_a_proof_and_counts_as_abstaining() -> None:
 def test_an_absent_member_gets_no_window_until_it_is_heard(is_heard: bool, wait: float) -> None:
     swarm, second = Swarm(scripted=[3]), Slot("pad", 1)
     swarm.open_slot(make_points(10, 20, 30))
-    swarm.run_until(2.505)  # the sections have just closed without agent 3
+    swarm.run_until(2.515)  # the sections have just closed without agent 3
     if is_heard:  # through a relay
         for agent in range(3):
             vote = swarm.sign_item(3, Topic(Form.ATTEST, 1), EAST.digest)

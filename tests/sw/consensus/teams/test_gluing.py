@@ -14,11 +14,12 @@ from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.consensus.wire.keys import KeySet
 from tmesh.fusion import KINDS, Value
 from tmesh.fusion.frame_mesh import Alignment
 from tmesh.node.members import Swarm
 
-from .sections import SignedSwarm, measure_error
+from .sections import SignedSwarm, measure_error, sign_certificate
 
 #: Four teams in a row, of which each shares three agents with the next.
 CHAIN = SignedSwarm([range(first, first + 8) for first in (0, 5, 10, 15)])
@@ -304,3 +305,37 @@ def test_tolerated_liars_in_an_overlap_cost_no_other_agent_its_frame():
     glued = glue(certificates, swarm)
     assert np.flatnonzero(~glued.granted).tolist() == [21, 22, 23]
     assert measure_error(glued.frames, swarm.truth, np.flatnonzero(glued.granted)) < 0.1
+
+
+def certify_unchecked(team):
+    certified = CHAIN.certify(team)
+    answer = dataclasses.replace(certified.verdict.answer, unchecked=True)
+    return CHAIN.sign(certified.slot, Value.from_answer(KINDS["frames"], answer, backed=False))
+
+
+@pytest.mark.parametrize(
+    ("unchecked", "is_backed"),
+    [({0}, True), ({1, 2}, True), ({0, 3}, False), ({0, 1, 2, 3}, False)],
+    ids=["5 of 23", "7 of 23", "10 of 23", "all"],
+)
+def test_unchecked_teams_are_glued_and_may_give_up_to_a_third_alone(unchecked, is_backed):
+    glued = glue(certify_unchecked(n) if n in unchecked else CHAIN.certify(n) for n in range(4))
+    assert (glued.granted.all(), glued.omitted) == (True, {})
+    assert measure_error(glued.frames, CHAIN.truth, range(23)) < 0.1
+    assert (glued.backed, glued.unchecked) == (is_backed, not is_backed)
+    assert GluedFrames.from_dict(glued.to_dict()).backed == is_backed
+
+
+def test_frames_that_new_members_may_have_inherited_with_other_numbers_are_rejected():
+    swapped = [1, 0, *range(2, 23)]
+    keys = KeySet([CHAIN.genesis.keys[agent] for agent in swapped])
+    rules, older = CHAIN.genesis.sections, CHAIN.genesis
+    newer = Genesis(keys, 0, previous=older.id, sections=rules)
+    signers = [newer.signer(new, CHAIN.signers[old].secret) for new, old in enumerate(swapped)]
+    finished = [
+        sign_certificate(newer, signers, each.slot, each.verdict) for each in CHAIN.certify_all()
+    ]
+    glued = tmesh.glue(finished, mock.Mock(Swarm, geneses=[older, newer]))
+    assert "agent numbers of earlier members" in glued.rejected[0]
+    assert glued.omitted == {"0/": "missing"}  # the numbers of the other teams have not changed
+    assert len(tmesh.glue(finished, newer).rejected) == 4

@@ -172,7 +172,7 @@ def test_frames_that_no_cycle_confirms_are_not_backed(agents):
 
 def test_a_ring_is_backed_unless_it_has_a_false_link():
     chain = dict.fromkeys(nx.path_graph(9).edges, 10)
-    assert tmesh.fuse(state_yaws(chain)).verdict.backed
+    assert tmesh.fuse(state_yaws(chain)).verdict.unchecked
     assert tmesh.fuse(state_yaws(chain | {(0, 8): 80})).backed
     assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180})).verdict.backed
 

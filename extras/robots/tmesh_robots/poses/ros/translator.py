@@ -11,7 +11,7 @@ from typing import Any
 from scipy.spatial.transform import Rotation
 
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
-from tmesh.fusion.explanation import explain_unbacked
+from tmesh.fusion.explanation import explain_verdict
 from tmesh.support.errors import InvalidInput
 from tmesh_robots.poses.ros import messages
 from tmesh_robots.poses.ros.settings import BridgeSettings
@@ -155,7 +155,7 @@ def check_verdict(verdict: Value, kind: str, settings: BridgeSettings) -> None:
     if verdict.kind != kind:
         raise InvalidInput(f"the value is of the kind {verdict.kind}, not {kind}")
     if not (verdict.backed or settings.allow_unbacked):
-        cause = explain_unbacked(kind, verdict.ambiguous)
+        cause = explain_verdict(verdict)
         raise InvalidInput(f"the value is not backed: {cause}; --allow-unbacked accepts it")
 
 
