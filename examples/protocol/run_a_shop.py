@@ -59,7 +59,7 @@ def pay_invoice(ledger, memo, amount):
     """Pay once. The invoice's memo is the call's id, so a repetition is safe."""
     while True:
         with contextlib.suppress(MayStillCommit):
-            return ledger.pay(amount, "credit", to=SHOP, memo=memo, id=memo, timeout=10)
+            return ledger.pay(amount, "credit", SHOP, issuer=BANK, memo=memo, id=memo, timeout=10)
 
 
 class KillableShop:

@@ -30,7 +30,7 @@ Amount = Annotated[str, typer.Argument(help="A positive whole number.")]
 Asset = Annotated[str, typer.Argument(help="The asset's name, such as credit.")]
 Issuer = Annotated[
     str | None,
-    typer.Option(help="The asset's issuer; default: that of the last payment without this option."),
+    typer.Option(help="The asset's issuer; default: this node."),
 ]
 Memo = Annotated[str, typer.Option(help="Public text of up to 255 bytes.")]
 Team = Annotated[

@@ -80,7 +80,7 @@ _MEANINGS = {
     Cause.QUEUE_FULL: "the node's queue is full; try again later",
     Cause.HALTED: "the node has stopped this ledger",
     Cause.NO_FUNDS: "the balance is too low",
-    Cause.AMBIGUOUS_ASSET: "several issuers have an asset of this name",
+    Cause.AMBIGUOUS_ASSET: "a name alone means this node's own asset, and it holds only others'",
     Cause.ID_REUSED: "an earlier call had this id, and other arguments or another key",
     Cause.NO_PAD: "the issuer must have exactly one pad of this name in the team",
     Cause.HELD: "another member holds the pad",

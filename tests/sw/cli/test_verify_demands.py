@@ -18,7 +18,7 @@ COMPOSED = "caf\u00e9"
 DECOMPOSED = "cafe\u0301"
 
 #: A demand that the receipt meets. A later option overrides its part.
-WHOLE = "--to 1 --amount 30 --asset credit --issuer 0"
+WHOLE = f"--to 1 --amount 30 --asset credit --issuer 0 --memo {COMPOSED}"
 
 
 @pytest.fixture(scope="module")
@@ -112,9 +112,10 @@ def test_a_false_receipt_and_a_bad_demand_have_status_2(verify, words, reason):
 @pytest.mark.parametrize(
     ("demands", "missing"),
     [
-        ("--to 1 --amount 30 --asset credit", "--issuer"),
-        ("--amount 70 --asset credit --issuer 0", "--to"),
-        ("--to 1", "--asset --issuer --amount"),
+        ("--to 1 --amount 30 --asset credit --issuer 0", "--memo"),
+        ("--to 1 --amount 30 --asset credit --memo=", "--issuer"),
+        ("--amount 70 --asset credit --issuer 0 --memo=", "--to"),
+        ("--to 1", "--asset --issuer --amount --memo"),
         ("--memo=", "--to --asset --issuer --amount"),
     ],
 )
@@ -127,9 +128,9 @@ def test_the_demands_hold_for_one_owner_and_one_asset_together():
     outputs += [Output(ALICE, "credit", 7, BOB), Output(ISSUER, DECOMPOSED, 2, ALICE)]
     bench = Bench()
     receipt = bench.judge(bench.sign([], outputs, [ISSUER, ALICE]))[0].receipt
-    whole = {"to": BOB, "amount": 30, "asset": "credit", "issuer": ISSUER}
-    assert receipt.pays(**whole, memo="")
-    assert receipt.pays(to=ALICE, amount=2, asset=COMPOSED, issuer=ISSUER)
+    whole = {"to": BOB, "amount": 30, "asset": "credit", "issuer": ISSUER, "memo": ""}
+    assert receipt.pays(**whole)
+    assert receipt.pays(to=ALICE, amount=2, asset=COMPOSED, issuer=ISSUER, memo="")
     assert not any(receipt.pays(**whole | {"amount": amount}) for amount in (5, 7, 10, 35, 37))
     assert not receipt.pays(**whole | {"asset": COMPOSED, "amount": 2})
     bad = [{"to": 1}, {"issuer": b"short"}, {"amount": "30"}, {"amount": True}, {"memo": 7}]

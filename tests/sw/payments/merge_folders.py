@@ -31,7 +31,7 @@ async def export_twice(folders, judges=None):
     async with running(folders[:4], judges[:4]) as nodes:
         first = await nodes[0].ledger.pay(100, "credit", 1)
         await asyncio.sleep(1)
-        onward = await nodes[1].ledger.pay(30, "credit", 2)
+        onward = await nodes[1].ledger.pay(30, "credit", 2, issuer=0)
         await asyncio.sleep(1)
     for file, content in backup.items():
         file.write_bytes(content)

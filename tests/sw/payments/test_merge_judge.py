@@ -28,7 +28,7 @@ async def test_only_an_auditing_judge_refuses_a_coin_that_was_exported_twice(tmp
     await export_twice(folders, judges)  # the first export is sound when it is spent
     async with running(folders[1:], judges[1:]) as nodes:
         await asyncio.sleep(3)
-        payment = nodes[3].ledger.pay(100, "credit", 3)
+        payment = nodes[3].ledger.pay(100, "credit", 3, issuer=0)
         if audits:
             with pytest.raises(Refused, match="disbelieved"):
                 await payment
@@ -47,8 +47,8 @@ async def test_an_auditing_judge_withholds_its_belief_until_it_has_the_coins_his
         await nodes[0].ledger.issue(100, "credit", to=1)
         await asyncio.sleep(1)
         with pytest.raises(Refused, match="disbelieved"):
-            await nodes[1].ledger.pay(30, "credit", 2)
+            await nodes[1].ledger.pay(30, "credit", 2, issuer=0)
         for own in sources:
             own.append(folders[0])
-        await nodes[1].ledger.pay(30, "credit", 2)
+        await nodes[1].ledger.pay(30, "credit", 2, issuer=0)
         assert await count_credit(nodes) == [0, 70, 30, 0, 0]

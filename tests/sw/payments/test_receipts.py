@@ -152,6 +152,18 @@ def test_a_long_array_is_refused_by_the_count_of_its_fields():
 )
 def test_a_receipt_meets_a_demand_for_the_sum_of_a_payees_outputs(change, misfits):
     receipt = Bench().issue(*(Output(ISSUER, "café", amount, BOB, "") for amount in (3, 4)))
-    demand = {"to": BOB, "asset": "café", "issuer": ISSUER, "amount": 7} | change
+    demand = {"to": BOB, "asset": "café", "issuer": ISSUER, "amount": 7, "memo": ""} | change
     assert receipt.list_misfits(demand) == misfits
     assert receipt.pays(**demand) == (not misfits)
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [({}, "memo: a demand needs"), ({"to": b"", "memo": ""}, "memo: .* needs its holder's key")],
+    ids=["no memo", "a lease with an empty memo"],
+)
+def test_a_demand_needs_its_memo(change, message):
+    receipt = Bench().issue(credit(7, BOB))
+    demand = {"to": BOB, "asset": "credit", "issuer": ISSUER, "amount": 7} | change
+    with pytest.raises(InvalidInput, match=message):
+        receipt.pays(**demand)

@@ -111,8 +111,7 @@ class Ledger:
         Parameters
         ----------
         issuer
-            That of the asset. By default, it is that of the last payment that gave this name
-            without an `issuer`. Before any, the node must have only one asset of this name.
+            That of the asset. By default, it is this node.
         memo
             Up to 255 bytes of public text.
         team

@@ -73,6 +73,8 @@ class LedgerReader:
     async def follow_history(self, after: Cursor) -> AsyncGenerator[HistoryRow]:
         """Yield each row after a cursor, and wait for further ones."""
         await catch_up(self._service, spares_judge=True)  # a restored node may regain the cursor
+        while await run_query(self._service, partial(self._may_regain, after)):
+            await self._service.events.await_change()
         while True:
             rows = await run_query(self._service, partial(self._read_rows, after, PAGE_ROWS))
             for row in rows:
@@ -105,6 +107,11 @@ class LedgerReader:
         if len(transfer_ids) > 1:
             raise InvalidInput(f"id: several transfers start with {start.hex()}; give all digits")
         return self._keeper.find_receipt(transfer_ids[0]) if transfer_ids else None
+
+    def _may_regain(self, cursor: Cursor) -> bool:
+        """Tell whether a cursor does not fit while the node waits for blocks that it has lost."""
+        is_replaying = any(replica.is_replaying for replica in self._keeper.replicas.values())
+        return is_replaying and self._file.list_history(cursor, 1) is None
 
     def _read_rows(self, after: Cursor, limit: int) -> list[HistoryRow]:
         if (rows := self._file.list_history(after, limit)) is None:

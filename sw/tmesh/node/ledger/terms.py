@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import sys
 import threading
 import time
 from collections import Counter
@@ -22,7 +21,7 @@ from tmesh.payments.transfers import (
 from tmesh.support.errors import InvalidInput
 
 #: The monotonic clock of Linux stands still during a suspend, and that of macOS does not.
-_CLOCK = time.CLOCK_BOOTTIME if sys.platform == "linux" else time.CLOCK_MONOTONIC
+_CLOCK = time.CLOCK_BOOTTIME if hasattr(time, "CLOCK_BOOTTIME") else time.CLOCK_MONOTONIC
 
 
 def read_clock() -> float:

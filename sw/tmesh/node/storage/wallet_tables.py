@@ -114,12 +114,15 @@ class WalletTables(CheckedTables):
         row = self._find_by_key(WALLET, output_id)
         return None if row is None else _read_coin(row).output
 
-    def list_issuers(self, asset: str) -> list[bytes]:
-        """List up to two issuers of the owner's coins with an asset's name."""
+    def list_issuers(self, asset: str, limit: int) -> list[bytes]:
+        """List the lowest `limit` issuers of the owner's coins with an asset's name."""
         self._check_neighbours(HOLDINGS, asset)
-        first = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer LIMIT 1", asset)
-        last = self._find_row(HOLDINGS, "asset = ? ORDER BY issuer DESC LIMIT 1", asset)
-        return sorted({row[1] for row in (first, last) if row is not None})
+        condition, issuers = "asset = ? AND issuer > ? ORDER BY issuer LIMIT 1", [b""]
+        while len(issuers) <= limit and (
+            row := self._find_row(HOLDINGS, condition, asset, issuers[-1])
+        ):
+            issuers.append(row[1])
+        return issuers[1:]
 
     def list_holdings(
         self, asset: str | None = None, issuer: bytes | None = None, owner: bytes | None = None
@@ -196,16 +199,13 @@ class WalletTables(CheckedTables):
             self._write_rows(CALLS, [row], "REPLACE")
 
     def find_usual_issuer(self, asset: str) -> bytes | None:
-        """Return the issuer that a bare name meant in the last payment by that name, if any."""
+        """Return the issuer that a release up to 0.14.0 has stored for a bare name, if any."""
         row = self._find_by_key(NAMES, asset)
         return None if row is None else row[1]
 
-    def write_usual_issuer(self, asset: str, issuer: bytes | None) -> None:
-        """Store the issuer that a bare name has meant. None forgets it."""
-        if issuer is None:
-            self._write("DELETE FROM names WHERE asset = ?", [(asset,)])
-        else:
-            self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
+    def write_usual_issuer(self, asset: str, issuer: bytes) -> None:
+        """Copy the meaning of a bare name from another file."""
+        self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
 
     def find_signed(self, nonce: int) -> bytes | None:
         """Return the id of the first commit with a nonce that needed the owner's signature."""

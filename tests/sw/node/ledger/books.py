@@ -47,5 +47,10 @@ async def count_credit(nodes):
     return [(await count_coins(node)).get("credit", 0) for node in nodes]
 
 
+def store_name(node, asset, issuer):
+    """Give a bare name an issuer, as a payment did up to release 0.14.0."""
+    node._host.ledger.file.write_usual_issuer(asset, issuer)
+
+
 def read_state(node, team=""):
     return node.status()["ledger"]["teams"][team]

@@ -63,7 +63,7 @@ class FleetRun:
         ledger = await payer.await_ledger()
         try:
             receipt = await ledger.pay(
-                amount, "credit", payee.key, memo=call_id, id=call_id, timeout=timeout
+                amount, "credit", payee.key, issuer=0, memo=call_id, id=call_id, timeout=timeout
             )
         except MayStillCommit:
             return False

@@ -49,7 +49,7 @@ async def test_a_payee_spends_at_once_under_other_rules(tmp_path, rules):
     async with running(make_swarm(tmp_path, **rules)) as nodes:
         await nodes[0].ledger.issue(100, "credit", to=1)
         for agent in (1, 2, 3):
-            await nodes[agent].ledger.pay(100 - agent, "credit", (agent + 1) % 4)
+            await nodes[agent].ledger.pay(100 - agent, "credit", (agent + 1) % 4, issuer=0)
         assert await count_credit(nodes) == [97, 1, 1, 1]
         assert {result.value for result in await decide_all(nodes, "pad", EAST)} == {"east"}
 
@@ -91,7 +91,7 @@ async def test_calls_beyond_the_balance_fail_and_all_others_pay(tmp_path):
 async def test_small_coins_pay_one_large_amount(tmp_path, coins):
     async with running(make_swarm(tmp_path)) as nodes:
         await asyncio.gather(*(nodes[1].ledger.issue(2, "credit", to=0) for _ in range(coins)))
-        await nodes[0].ledger.pay(2 * coins - 1, "credit", 2)
+        await nodes[0].ledger.pay(2 * coins - 1, "credit", 2, issuer=1)
         assert await count_credit(nodes) == [1, 0, 2 * coins - 1, 0]
 
 
@@ -146,7 +146,7 @@ async def test_a_node_that_stops_says_that_its_payment_may_still_commit(tmp_path
 
 
 @simulated
-async def test_a_bare_name_must_fit_one_issuer(tmp_path):
+async def test_the_issuer_tells_two_assets_of_one_name_apart(tmp_path):
     async with running(make_swarm(tmp_path)) as nodes:
         await nodes[1].ledger.issue(5, "Gebühr", to=0)
         await nodes[2].ledger.issue(7, "Gebu\N{COMBINING DIAERESIS}hr", to=0)
@@ -260,7 +260,7 @@ async def test_a_dead_member_delays_one_block_and_later_fetches_all(tmp_path):
             await nodes[0].ledger.pay(1, "credit", 3)
         assert now() - start < 20 * 0.2
     async with running(folders[1:]) as nodes:
-        await nodes[2].ledger.pay(20, "credit", 1)
+        await nodes[2].ledger.pay(20, "credit", 1, issuer=0)
         assert await count_credit(nodes) == [20, 0, 0]
 
 

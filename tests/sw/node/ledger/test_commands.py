@@ -186,16 +186,11 @@ VERSION_1 = SectionRules(ledger=True)
 
 
 def test_a_testnet_keeps_the_version_of_its_ledger(tmp_path):
-    for version, other, rules in (1, 2, VERSION_1), (2, 1, None):
+    for version, rules in (1, VERSION_1), (2, None):
         place = tmp_path / str(version)
         folders = testnet.folders(place, 2, 7400, rules=rules, ledger=rules is None)
-        assert Swarm.load(folders[0] / "swarm.json").genesis.ledger_version == version
         assert testnet.folders(place, 2, 7400, ledger=True) == folders
-        with pytest.raises(InvalidInput, match=f"has version {version}, not {other}; use a new"):
-            testnet.folders(place, 2, 7400, ledger_version=other)
-    with pytest.raises(InvalidInput, match="a new ledger has version 2, not 1"):
-        testnet.folders(tmp_path / "new", 2, 7400, ledger_version=1)
-    assert not (tmp_path / "new").exists()
+        assert Swarm.load(folders[0] / "swarm.json").genesis.ledger_version == version
 
 
 def test_a_node_of_version_1_says_how_to_raise_it_and_amend_tells_of_the_new_version(shell):

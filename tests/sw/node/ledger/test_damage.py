@@ -8,7 +8,7 @@ import sqlite3
 import pytest
 
 from tests.sw.node.handover.test_handover import certify_offline
-from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running
+from tests.sw.node.ledger.books import count_credit, make_swarm, read_state, running, store_name
 from tests.sw.node.ledger.test_teams import make_teams
 from tests.sw.node.swarms import simulated, split
 from tests.sw.payments.bench import SECOND_GENESIS, Bench, certify, credit, make_block
@@ -69,13 +69,17 @@ def flip_bit(folder, table, column, row=-1):
 
 
 async def fill_each_table(place):
-    """Let agent 3 get coins from another team, and spend some. Return the folders and its rows."""
+    """Let agent 3 get coins from another team, and spend some. Return the folders and its rows.
+
+    Its file has the name `credit`, as release 0.14.0 stored it.
+    """
     folders = make_teams(place, "all", a=range(4), b=[4])
     async with running(folders) as nodes:
         await nodes[4].ledger.issue(100, "credit", to=3)
         await asyncio.sleep(1)
+        store_name(nodes[3], "credit", nodes[4].ledger.key)
         await nodes[3].ledger.pay(30, "credit", 0, id="rent")
-        await nodes[0].ledger.pay(5, "credit", 3, memo="refund")
+        await nodes[0].ledger.pay(5, "credit", 3, issuer=4, memo="refund")
         await asyncio.sleep(1)
         return folders, await nodes[3].ledger.history()
 
@@ -173,7 +177,7 @@ async def test_a_block_that_spends_a_lost_row_starts_a_rebuild(tmp_path, caplog)
     with open_file(folders[3]) as file:
         file.execute("DELETE FROM outputs")
     async with running(folders) as nodes:
-        await nodes[0].ledger.pay(25, "credit", 3)
+        await nodes[0].ledger.pay(25, "credit", 3, issuer=4)
         await asyncio.sleep(1)
         assert await count_credit(nodes[3:4]) == [100]
     assert "seems to break a rule" in caplog.text

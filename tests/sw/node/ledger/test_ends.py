@@ -7,7 +7,7 @@ import pickle
 import pytest
 
 from tests.sw.node.ledger.books import count_credit, make_swarm, running
-from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
+from tests.sw.node.ledger.test_calls import BOB, expect_refusal
 from tests.sw.node.swarms import simulated, split
 from tmesh.node.home import Home
 from tmesh.node.ledger import payer
@@ -148,24 +148,6 @@ async def test_undecided_is_no_refusal_until_the_expiry(tmp_path, ledger, busy_b
         assert len(judged) > 4 * 2
 
 
-@simulated
-async def test_a_bare_name_never_switches_to_a_strangers_asset(tmp_path):
-    folders = make_swarm(tmp_path)
-    async with running(folders) as nodes:
-        await nodes[0].ledger.issue(30, "credit", to=1)
-        first = await nodes[1].ledger.pay(30, "credit", 0, id="rent 1")
-        await nodes[2].ledger.issue(1000, "credit", to=1)
-    async with running(folders) as nodes:
-        ledger = nodes[1].ledger
-        await expect_refusal(ledger.pay(30, "credit", 0, id="rent 2"), Cause.NO_FUNDS)
-        assert await ledger.pay(30, "credit", 0, id="rent 1") == first
-        await ledger.pay(30, "credit", 0, issuer=2, id="rent 2")
-        await expect_refusal(ledger.pay(30, "credit", 0, id="rent 2"), Cause.ID_REUSED)
-        await expect_refusal(ledger.pay(30, "credit", 0), Cause.NO_FUNDS)
-        await nodes[0].ledger.issue(30, "credit", to=1)
-        assert (await ledger.pay(30, "credit", 0)).transfer.outputs[0].issuer == nodes[0].ledger.key
-
-
 @pytest.mark.parametrize(
     "asset", [DECOMPOSED, "\N{ANGSTROM SIGN}", "a\0b", 21 * "\u0958"], ids=ascii
 )
@@ -174,8 +156,7 @@ async def test_a_coin_of_any_spelling_can_be_paid(tmp_path, asset):
     """The last name is too long in NFC."""
     async with running(make_swarm(tmp_path, 1)) as (node,):
         ledger = node.ledger
-        issue = Transfer([], [Output(ALICE.public, asset, 5, ledger.key)])
-        await ledger.submit(issue.sign(ledger.swarm_id, [ALICE.secret]))
+        await ledger.submit(Transfer([], [Output(ledger.key, asset, 5, ledger.key)]))
         (holding,) = await ledger.balance(asset=asset)
         await ledger.pay(2, holding.asset, BOB.public)
         await ledger.pay(3, holding.asset, BOB.public, issuer=holding.issuer)
@@ -204,20 +185,6 @@ async def test_a_judge_reads_the_ledger_without_waiting_for_its_own_block(tmp_pa
         for _ in range(2):
             await nodes[0].ledger.issue(5, "credit", to=1)
         assert (balances, nodes[1].status()["ledger"]["judge_failures"]) == ([[], [5]], 0)
-
-
-@simulated
-async def test_a_refused_payment_does_not_fix_the_meaning_of_a_bare_name(tmp_path):
-    async def doubt_rent(transfer, spent):
-        return float(transfer.memo != "rent")
-
-    async with running(make_swarm(tmp_path), doubt_rent) as nodes:
-        ledger = nodes[1].ledger
-        await nodes[2].ledger.issue(5, "credit", to=1)
-        await expect_refusal(ledger.pay(5, "credit", 0, memo="rent"), Cause.DISBELIEVED)
-        await ledger.pay(5, "credit", 2, issuer=2)
-        await nodes[0].ledger.issue(5, "credit", to=1)
-        await ledger.pay(5, "credit", 0)
 
 
 @simulated

@@ -138,13 +138,13 @@ async def test_crashes_at_any_write_and_a_change_of_members_lose_nothing(
     payers, new = old[:3], [*old[:3], newcomer]
     accounts = Accounts([Home(folder).signer.public for folder in payers])
     swarm = CrashingSwarm(rng, monkeypatch)
-    is_done = False
+    bank, is_done = accounts.keys[0], False
 
     async def keep_paying(payer, lane):
         for number in itertools.takewhile(lambda _: not is_done, itertools.count()):
             call_id, payee, amount = f"{payer} {lane} {number}", rng.randrange(3), rng.randint(1, 9)
             order = amount, "credit", accounts.keys[payee]
-            receipt = await swarm.call(payers[payer], "pay", *order, id=call_id)
+            receipt = await swarm.call(payers[payer], "pay", *order, issuer=bank, id=call_id)
             accounts.note(call_id, payer, payee, amount, receipt)
 
     async def crash_until(kills):
@@ -211,9 +211,8 @@ def test_processes_take_fifty_kills_a_full_disk_and_lost_datagrams(tmp_path):
         own = random.Random(f"{payer} {lane}")
         for number in itertools.takewhile(lambda _: not is_done.is_set(), itertools.count()):
             call_id, payee, amount = f"{payer} {lane} {number}", own.randrange(4), own.randint(1, 9)
-            receipt = call(
-                folders[payer], "pay", amount, "credit", accounts.keys[payee], id=call_id
-            )
+            order = amount, "credit", accounts.keys[payee]
+            receipt = call(folders[payer], "pay", *order, issuer=0, id=call_id)
             with noting:
                 accounts.note(call_id, payer, payee, amount, receipt)
 

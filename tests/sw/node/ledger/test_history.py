@@ -9,6 +9,7 @@ import pytest
 
 from tests.sw.node.ledger.books import count_credit, make_swarm, running
 from tests.sw.node.ledger.test_calls import ALICE, BOB, expect_refusal
+from tests.sw.node.ledger.test_restore import restore
 from tests.sw.node.ledger.test_teams import make_teams
 from tests.sw.node.swarms import now, simulated, split
 from tmesh import InvalidInput, Node
@@ -109,6 +110,22 @@ async def test_a_watch_continues_the_history_without_a_gap_or_a_repeat(tmp_path)
             await asyncio.wait_for(anext(rows), 5)
 
 
+@pytest.mark.usefixtures("short_journals")
+@simulated
+async def test_a_restored_node_keeps_a_watch_waiting_until_it_has_its_blocks(tmp_path):
+    folders = make_swarm(tmp_path, ledger=2)
+    async with running(folders) as nodes:
+        await nodes[0].ledger.issue(1, "credit", to=3)
+        cursor = (await nodes[3].ledger.history()).cursor
+    restore(folders[3], None)
+    async with running(folders[3:]) as (node,):
+        row = asyncio.ensure_future(anext(node.ledger.watch(cursor)))
+        await asyncio.sleep(30)
+        async with running(folders[:3]) as others:
+            await others[0].ledger.issue(2, "credit", to=3)
+            assert (await row).amount == 2
+
+
 @pytest.mark.parametrize("follow", ["all", "own"])
 @simulated
 async def test_a_payment_from_another_team_has_one_row(tmp_path, follow):
@@ -155,7 +172,7 @@ async def test_no_false_lack_of_funds_follows_a_restart(tmp_path, call):
         await nodes[0].ledger.issue(50, "credit", to=3)
         async with Node(folders[3]) as node:
             if call == "pay":
-                await node.ledger.pay(50, "credit", 0)
+                await node.ledger.pay(50, "credit", 0, issuer=0)
             else:
                 holdings = await node.ledger.balance()
                 assert (holdings[0].amount, holdings.heights, holdings.warnings) == (
@@ -169,7 +186,7 @@ async def test_no_false_lack_of_funds_follows_a_restart(tmp_path, call):
 async def test_an_answer_says_how_fresh_it_is_beyond_a_split(tmp_path, caplog):
     async with running(make_swarm(tmp_path)) as nodes:
         ledger = nodes[3].ledger
-        await expect_refusal(ledger.pay(50, "credit", 0), Cause.NO_FUNDS)
+        await expect_refusal(ledger.pay(50, "credit", 0, issuer=0), Cause.NO_FUNDS)
         split(3)
         await nodes[0].ledger.issue(50, "credit", to=3)
         await asyncio.sleep(10)
@@ -178,12 +195,12 @@ async def test_an_answer_says_how_fresh_it_is_beyond_a_split(tmp_path, caplog):
             assert "may be stale" in answer.warnings[0]
         assert "may be stale" in caplog.text
         with pytest.raises(MayStillCommit, match=r"too few coins.*stale.*the id rent"):
-            await ledger.pay(50, "credit", 0, id="rent")
+            await ledger.pay(50, "credit", 0, issuer=0, id="rent")
         with pytest.raises(MayStillCommit, match=r"knows no commit.*stale"):
             await ledger.lookup("rent")
         split()
         await asyncio.sleep(3)
-        await ledger.pay(50, "credit", 0, id="rent")
+        await ledger.pay(50, "credit", 0, issuer=0, id="rent")
 
 
 @simulated
@@ -214,7 +231,10 @@ async def test_dust_costs_a_balance_and_a_refusal_no_memory(tmp_path):
     async def measure_peak():
         tracemalloc.start()
         await ledger.balance()
-        await expect_refusal(ledger.pay(10**6, "dust", BOB.public), Cause.NO_FUNDS)
+        await expect_refusal(ledger.pay(1, "dust", BOB.public), Cause.AMBIGUOUS_ASSET)
+        await expect_refusal(
+            ledger.pay(10**6, "dust", BOB.public, issuer=ALICE.public), Cause.NO_FUNDS
+        )
         peak = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
         return peak
@@ -229,7 +249,7 @@ async def test_dust_costs_a_balance_and_a_refusal_no_memory(tmp_path):
             await asyncio.sleep(2)
             peaks.append(await measure_peak())
         assert peaks[1] < 2 * peaks[0]
-        await ledger.pay(1000, "dust", BOB.public)
+        await ledger.pay(1000, "dust", BOB.public, issuer=ALICE.public)
         assert [each.amount for each in await ledger.balance(asset="dust")] == [7000]
         assert await ledger.balance(asset="credit") == []
 
@@ -243,7 +263,7 @@ async def test_no_false_lack_of_funds_follows_a_payment_from_another_team(tmp_pa
         await nodes[0].ledger.issue(50, "credit", to=size)
         await asyncio.sleep(2)
         async with Node(folders[-1]) as node:
-            await node.ledger.pay(50, "credit", 0)
+            await node.ledger.pay(50, "credit", 0, issuer=0)
 
 
 @simulated
@@ -270,7 +290,7 @@ async def test_another_teams_liar_cannot_keep_a_small_team_from_paying(tmp_path,
 
 
 @simulated
-async def test_many_issuers_of_one_name_slow_no_call_that_names_its_issuer(tmp_path):
+async def test_many_issuers_of_one_name_slow_no_call_and_no_refusal(tmp_path):
     async with running(make_swarm(tmp_path, 1)) as (node,):
         ledger, liars = node.ledger, [Signer.simulated(number, 5) for number in range(50)]
         await ledger.issue(100, "credit")
@@ -282,6 +302,11 @@ async def test_many_issuers_of_one_name_slow_no_call_that_names_its_issuer(tmp_p
             assert await ledger.balance(asset="credit", issuer=0) == [
                 (ledger.key, "credit", "", 100)
             ]
-            await expect_refusal(ledger.pay(1, "credit", BOB.public), Cause.AMBIGUOUS_ASSET)
             await ledger.pay(1, "credit", BOB.public, issuer=0)
-        assert check_row.call_count < len(liars)
+            assert check_row.call_count < len(liars)
+            check_row.reset_mock()
+            await ledger.pay(99, "credit", BOB.public)
+            assert check_row.call_count < len(liars)
+            check_row.reset_mock()
+            await expect_refusal(ledger.pay(1, "credit", BOB.public), Cause.AMBIGUOUS_ASSET)
+            assert check_row.call_count < len(liars)

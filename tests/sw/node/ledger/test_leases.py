@@ -315,4 +315,5 @@ def test_verify_demands_a_lease_of_one_pad_by_one_holder(shell):
     demand = f"--swarm {port}/swarm.json --to nobody --amount 600 --asset lease:dock --issuer 0"
     for name in "lease", "release", "own", "rival":
         shell(f"verify {name} {demand} --memo {holder}", status=int(name != "lease"))
-    assert "needs its holder's key" in shell(f"verify release {demand}", status=2).err
+    assert "memo" in shell(f"verify release {demand}", status=2).err
+    assert "needs its holder's key" in shell(f"verify release {demand} --memo", "", status=2).err

@@ -90,7 +90,7 @@ async def test_payees_in_other_teams_can_spend_their_coins(tmp_path):
         assert [output.team for output in receipt.transfer.outputs[:3]] == ["a/", "b/", "c/"]
         await asyncio.sleep(5)
         for agent in 1, 2, 3:
-            await nodes[agent].ledger.pay(agent, asset, BOB.public)
+            await nodes[agent].ledger.pay(agent, asset, BOB.public, issuer=0)
 
 
 @simulated

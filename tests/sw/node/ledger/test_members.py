@@ -36,8 +36,8 @@ async def test_new_members_keep_the_coins_the_ids_and_the_receipts(tmp_path, cap
     assert "owns 5 credit" in caplog.text
     async with running([*new, old[0]]) as (*nodes, leaver):
         assert (await nodes[1].ledger.pay(30, "credit", 2, id="a")).id == before.id
-        await nodes[2].ledger.pay(20, "credit", 0)
-        after = await nodes[0].ledger.pay(1, "credit", 3)
+        await nodes[2].ledger.pay(20, "credit", 0, issuer=1)
+        after = await nodes[0].ledger.pay(1, "credit", 3, issuer=1)
         assert await count_credit(nodes) == [19, 65, 10, 1]
         await leaver.wait()
     for receipt in (before, after):
@@ -111,12 +111,13 @@ async def test_new_members_finish_a_block_that_the_old_ones_had_locked(tmp_path,
 
 
 @simulated
-async def test_an_existing_swarm_gets_a_ledger_whose_slots_a_liar_had_spent(tmp_path, monkeypatch):
+async def test_an_existing_swarm_gets_a_ledger_whose_slots_were_spent_before(tmp_path, monkeypatch):
     folders = swarms.make_swarm(tmp_path, witnesses=1)
     with monkeypatch.context() as patch:  # earlier releases take it for an ordinary slot
         patch.setattr(Slot, "is_of_ledger", False)
         async with running(folders) as nodes:
-            await nodes[3]._host.decisions.decide(name_slot("", 0), EAST)
+            slot = name_slot("", 0)
+            await asyncio.gather(*(node._host.decisions.decide(slot, EAST) for node in nodes[2:]))
             await asyncio.sleep(2)
     async with running(folders) as nodes:
         await decide_all(nodes, "pad", EAST)
@@ -125,7 +126,7 @@ async def test_an_existing_swarm_gets_a_ledger_whose_slots_a_liar_had_spent(tmp_
         await nodes[0].ledger.issue(100, "credit", to=1)
         assert await count_credit(nodes) == [0, 100, 0, 0]
         assert (await nodes[0].final("pad")).value == "east"
-        assert read_state(nodes[0])["slots"] == 2
+        assert read_state(nodes[0])["slots"] == 1
 
 
 @simulated

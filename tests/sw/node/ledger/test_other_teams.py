@@ -35,8 +35,8 @@ async def test_a_member_without_a_team_pays_through_others(tmp_path, ledger, fol
         assert [(each.team, each.amount) for each in await outsider.balance(asset="of 2")] == [
             ("b/", 20)
         ]
-        await outsider.pay(20, "of 0", 2)
-        await asyncio.gather(*(outsider.pay(1, "of 2", 2) for _ in range(10)))
+        await outsider.pay(20, "of 0", 2, issuer=0)
+        await asyncio.gather(*(outsider.pay(1, "of 2", 2, issuer=2) for _ in range(10)))
         await outsider.issue(7, "credit", to=0)
         await asyncio.sleep(5)
         assert sorted(each.amount for each in await nodes[2].ledger.balance()) == [10, 20]
@@ -54,7 +54,9 @@ async def test_a_refusal_is_final_also_for_a_member_without_a_team(tmp_path):
     async with running(folders, doubt_payments) as nodes:
         await nodes[0].ledger.issue(20, "credit", to=2)
         await asyncio.sleep(2)
-        await expect_refusal(nodes[2].ledger.pay(5, "credit", 0, id="a"), Cause.DISBELIEVED)
+        await expect_refusal(
+            nodes[2].ledger.pay(5, "credit", 0, issuer=0, id="a"), Cause.DISBELIEVED
+        )
         assert await nodes[2].ledger.lookup("a") is None
 
 
@@ -82,7 +84,7 @@ async def test_a_new_member_spends_the_coins_that_it_got_before_joining(tmp_path
         rules = SectionRules(ledger=ledger, teams=list_teams(a=[0], b=[1, 2]))
         await change_members(nodes, [*old, robot], rules)
     async with running([*old, robot]) as nodes:
-        await nodes[2].ledger.pay(45, "credit", 1)
+        await nodes[2].ledger.pay(45, "credit", 1, issuer=0)
         assert await count_credit(nodes) == [0, 45, 5]
         assert "a/" in nodes[2].status()["ledger"]["followed"]
 
@@ -135,6 +137,6 @@ async def test_any_member_submits_the_sweep_of_a_departed_one(tmp_path, ledger):
         for _ in range(10):  # a wallet's transfer would expire
             await nodes[0].ledger.issue(1, "tick")
         await asyncio.gather(*map(nodes[2].ledger.submit, own + later))
-        await nodes[2].ledger.pay(70, "credit", 1)
+        await nodes[2].ledger.pay(70, "credit", 1, issuer=0)
         await asyncio.sleep(2)
         assert await count_credit(nodes) == [0, 70, 0]

@@ -90,9 +90,9 @@ class Operator:
     async def check_successor(self):
         assert await self.count_credit("new") == 70
         with pytest.raises(Refused, match="id-reused"):
-            await self.call("new", "pay", 30, "credit", 1, id="rent")
+            await self.call("new", "pay", 30, "credit", 1, issuer=0, id="rent")
         assert (await self.call("new", "lookup", "rent")).id == self.rent.id
-        await self.call("new", "pay", 5, "credit", 1, id="next rent")
+        await self.call("new", "pay", 5, "credit", 1, issuer=0, id="next rent")
         assert await self.count_credit("swarm/1") == 35
 
     def follow(self, recipe):
@@ -102,7 +102,7 @@ class Operator:
                     await self.start(folder)
                 await self.call("swarm/0", "issue", 100, "credit", to=3)
                 await self.type(read_blocks("recovery.md", "Before a mishap")[0][:1])
-                self.rent = await self.call("swarm/3", "pay", 30, "credit", 1, id="rent")
+                self.rent = await self.call("swarm/3", "pay", 30, "credit", 1, issuer=0, id="rent")
                 await recipe()
             finally:
                 await self.stop(*self.nodes)
@@ -144,7 +144,7 @@ def test_a_damaged_file(operator):
         with pytest.raises(OSError, match=file.name):
             await Node("swarm/3").__aenter__()
         await operator.type(restore, robot="swarm/3")
-        repeated = await operator.call("swarm/3", "pay", 30, "credit", 1, id="rent")
+        repeated = await operator.call("swarm/3", "pay", 30, "credit", 1, issuer=0, id="rent")
         assert (repeated.id, await operator.count_credit("swarm/3")) == (operator.rent.id, 70)
 
     operator.follow(recipe)

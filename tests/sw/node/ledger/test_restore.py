@@ -177,7 +177,7 @@ async def test_a_restored_node_does_not_book_the_way_of_its_own_coin_as_a_paymen
             await node.ledger.deposit(
                 await others[0].ledger.submit(Transfer([], [coin], team="a/"))
             )
-            await node.ledger.pay(2, "credit", 1)
+            await node.ledger.pay(2, "credit", 1, issuer=0)
         restore(folders[4], None)
         async with running(folders[4:]) as (node,):
             await asyncio.sleep(5)

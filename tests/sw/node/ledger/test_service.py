@@ -244,22 +244,4 @@ async def test_a_team_that_withholds_the_block_of_a_receipt_blocks_no_payment(tm
         await payer.ledger.deposit(await liar.ledger.submit(Transfer([], [gift], team="a/")))
     split()
     async with running(folders[1:]) as (bank, payer):
-        await payer.ledger.pay(1, "credit", 1, timeout=30)
-
-
-@simulated
-async def test_a_refusal_leaves_a_bare_name_that_another_payment_has_used(tmp_path):
-    async def judge(transfer, spent):
-        return float(transfer.memo != "bad")
-
-    async with running(make_swarm(tmp_path, ledger=2), judge) as (payer, bank, _, stranger):
-        for _ in range(2):
-            await bank.ledger.issue(50, "credit", to=0)
-        calls = (payer.ledger.pay(5, "credit", 2, memo=memo) for memo in ("bad", "good"))
-        refusal, _ = await asyncio.gather(*calls, return_exceptions=True)
-        assert refusal.cause == Cause.DISBELIEVED
-        await stranger.ledger.issue(50, "credit", to=0)
-        await asyncio.sleep(1)
-        assert (await payer.ledger.pay(5, "credit", 2)).transfer.outputs[
-            0
-        ].issuer == bank.ledger.key
+        await payer.ledger.pay(1, "credit", 1, issuer=1, timeout=30)

@@ -33,7 +33,7 @@ async def replace(folders, *agents, judges=None):
 
 async def check_inherited(ledger, call_id, receipt):
     with pytest.raises(Refused, match="the member that this node replaces has paid") as refusal:
-        await ledger.pay(30, "credit", 1, id=call_id, timeout=30)
+        await ledger.pay(30, "credit", 1, issuer=0, id=call_id, timeout=30)
     assert (refusal.value.cause, refusal.value.committed) == (Cause.ID_REUSED, True)
     assert not refusal.value.may_commit
     assert (await ledger.lookup(call_id)).id == receipt.id
@@ -41,7 +41,7 @@ async def check_inherited(ledger, call_id, receipt):
 
 async def pay_invoice(nodes, agent, call_id):
     await nodes[0].ledger.issue(100, "credit", to=nodes[agent].ledger.key)
-    return await nodes[agent].ledger.pay(30, "credit", 1, id=call_id)
+    return await nodes[agent].ledger.pay(30, "credit", 1, issuer=0, id=call_id)
 
 
 @pytest.mark.parametrize("blocks", ["fetched", "restored before the proposal", "lost again"])
@@ -87,7 +87,7 @@ async def test_a_successor_refuses_the_ids_of_a_team_that_it_only_follows(tmp_pa
     async with running(folders) as nodes:
         await nodes[0].ledger.issue(30, "credit", to=leavers[0])
         await asyncio.sleep(1)
-        paid = await nodes[leavers[0]].ledger.pay(30, "credit", 1, id="rent")
+        paid = await nodes[leavers[0]].ledger.pay(30, "credit", 1, issuer=0, id="rent")
         await asyncio.sleep(1)
     async with running(await replace(folders, *leavers)) as nodes:
         (successor,) = [node for node in nodes if node.agent == leavers[-1]]
@@ -129,13 +129,13 @@ async def test_a_successor_does_not_pay_in_one_team_while_it_is_cut_off_from_the
     folders = make_teams(tmp_path, "own", a=(0, 1, 2, 6), b=(3, 4, 5, 6))
     async with running(folders) as nodes:
         await nodes[0].ledger.issue(30, "credit", to=6)
-        paid = await nodes[6].ledger.pay(30, "credit", 1, id="rent")
+        paid = await nodes[6].ledger.pay(30, "credit", 1, issuer=0, id="rent")
         assert paid.transfer.team == "a/"
     folders = await replace(folders, 6)
     async with running(folders[3:]) as (bank, *_, successor):
         await bank.ledger.issue(30, "credit", to=6, timeout=60)
         with pytest.raises(MayStillCommit):
-            await successor.ledger.pay(30, "credit", 4, id="rent", timeout=20)
+            await successor.ledger.pay(30, "credit", 4, issuer=3, id="rent", timeout=20)
         async with running(folders[:3]):
             await check_inherited(successor.ledger, "rent", paid)
 
@@ -164,7 +164,7 @@ async def test_a_departed_key_cannot_replace_the_receipt_of_its_successor(tmp_pa
         forged = Transfer([], [Output(old.public, "dust", 1, old.public)], nonce=nonce)
         await ledger.submit(forged.sign(ledger.swarm_id, [old.secret]))
         assert (await ledger.lookup("rent")).id == paid.id
-        assert (await ledger.pay(30, "credit", 1, id="rent")).id == paid.id
+        assert (await ledger.pay(30, "credit", 1, issuer=0, id="rent")).id == paid.id
 
 
 @pytest.mark.usefixtures("short_journals")
@@ -179,7 +179,7 @@ async def test_an_id_of_an_earlier_release_pays_once_after_its_file_is_lost(tmp_
             paid = await pay_invoice(nodes, 3, "rent")
     restore(folders[3], None)
     async with running(folders) as nodes:
-        assert (await nodes[3].ledger.pay(30, "credit", 1, id="rent")).id == paid.id
+        assert (await nodes[3].ledger.pay(30, "credit", 1, issuer=0, id="rent")).id == paid.id
 
 
 @pytest.mark.parametrize("choice", ["judge", "none"])

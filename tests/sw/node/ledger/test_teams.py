@@ -42,14 +42,16 @@ async def test_both_sides_of_a_split_pay_and_then_merge(tmp_path, follow):
         await asyncio.sleep(0.5)
         split(0, 1, 2, 3)
         for _ in range(5):
-            await asyncio.gather(*(nodes[a].ledger.pay(2, "credit", 5 - a) for a in (0, 4)))
+            await asyncio.gather(
+                *(nodes[a].ledger.pay(2, "credit", 5 - a, issuer=0) for a in (0, 4))
+            )
         assert await count_credit(nodes) == [50, 0, 0, 0, 30, 0, 0, 0]
     split()
     async with running(folders[1:]) as nodes:  # the first payer stays dead
         await asyncio.sleep(2)
         assert await count_credit(nodes) == [10, 0, 0, 30, 10, 0, 0]
         crossed = (await nodes[4].ledger.coins())[0]
-        await nodes[4].ledger.pay(10, "credit", 6)
+        await nodes[4].ledger.pay(10, "credit", 6, issuer=0)
         again = Transfer([crossed.id], [crossed.output], team="b/")
         with pytest.raises(Refused, match="spent-input"):
             await nodes[4].ledger.submit(again)
@@ -75,7 +77,7 @@ async def test_a_receipt_travels_through_the_teams_between(tmp_path, follow):
         await nodes[0].ledger.issue(100, "credit")
         receipt = await nodes[0].ledger.pay(30, "credit", 5)
         assert (await incoming).receipt.id == receipt.id
-        await nodes[5].ledger.pay(10, "credit", 0)
+        await nodes[5].ledger.pay(10, "credit", 0, issuer=0)
         await asyncio.sleep(2)
         assert await count_credit(nodes) == [80, 0, 0, 0, 0, 20]
 
@@ -99,7 +101,7 @@ async def test_a_coin_follows_the_listed_links_to_a_distant_disjoint_team(tmp_pa
         await nodes[0].ledger.issue(100, "credit")
         await nodes[0].ledger.pay(30, "credit", 7)
         await asyncio.sleep(2)
-        spent = await nodes[7].ledger.pay(10, "credit", 6)
+        spent = await nodes[7].ledger.pay(10, "credit", 6, issuer=0)
         assert spent.transfer.team == "d/"
         await asyncio.sleep(1)
         assert await count_credit(nodes) == [70, 0, 0, 0, 0, 0, 10, 20]
@@ -114,7 +116,7 @@ async def test_nodes_use_the_neighbours_that_they_find_although_others_are_liste
         await nodes[2].ledger.issue(100, "credit")
         await nodes[2].ledger.pay(30, "credit", 4)
         await asyncio.sleep(2)
-        await nodes[4].ledger.pay(10, "credit", 5)
+        await nodes[4].ledger.pay(10, "credit", 5, issuer=2)
         await asyncio.sleep(1)
         assert await count_credit(nodes) == [0, 0, 70, 0, 20, 10]
 
@@ -127,9 +129,9 @@ async def test_the_wallet_moves_coins_between_its_teams_only_when_it_must(tmp_pa
                 *(nodes[0].ledger.issue(3, "credit", to=1, team=team) for _ in range(20))
             )
         await asyncio.sleep(1)
-        await nodes[1].ledger.pay(3, "credit", 2)
+        await nodes[1].ledger.pay(3, "credit", 2, issuer=0)
         assert {holding.team for holding in await nodes[1].ledger.balance()} == {"a/", "b/"}
-        await nodes[1].ledger.pay(110, "credit", 0)
+        await nodes[1].ledger.pay(110, "credit", 0, issuer=0)
         await asyncio.sleep(1)
         assert await count_credit(nodes) == [110, 7, 3]
 
@@ -146,7 +148,7 @@ async def test_after_a_new_cover_an_owner_spends_its_coins_in_its_old_team(tmp_p
     Air.links = lambda source, target: {source, target} in ({0, 3}, {3, 2}, {2, 1}, {1, 4})
     async with running(folders) as nodes:
         await nodes[0].ledger.pay(60, "credit", 3)
-        await nodes[4].ledger.pay(25, "credit", 1)  # by a receipt of the earlier members
+        await nodes[4].ledger.pay(25, "credit", 1, issuer=0)  # by a receipt of the earlier members
         await asyncio.sleep(2)
         assert await count_credit(nodes) == [10, 25, 0, 60, 5]
     early.verify(Home(folders[0]).swarm)
@@ -182,7 +184,7 @@ async def test_all_nodes_notice_a_fork_and_get_both_of_its_branches(tmp_path):
     async with running(folders[1:]) as nodes:
         await asyncio.sleep(3)
         assert [node.status()["ledger"]["forked"] for node in nodes] == [["a/"]] * 3
-        await nodes[0].ledger.pay(1, "credit", 2)  # no team is rolled back
+        await nodes[0].ledger.pay(1, "credit", 2, issuer=0)  # no team is rolled back
         await asyncio.sleep(1)
     histories = [merge([folder]) for folder in folders[1:]]
     assert len({history.digest for history in histories}) == 1

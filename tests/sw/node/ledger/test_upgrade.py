@@ -90,7 +90,7 @@ async def test_a_swarm_upgrades_under_load_beside_a_laggard_a_liar_and_a_lock(
         await asyncio.sleep(3)
         assert await count_credit(nodes) == [92, 100, 92, 0, 8, 8, 0, 92, 8, 0]
         for agent, payee in (8, 9), (5, 0), (LAGGARD, 0):
-            await nodes[agent].ledger.pay(8, "credit", payee)
+            await nodes[agent].ledger.pay(8, "credit", payee, issuer=0)
         keeper = nodes[0]._host.ledger.keeper
         inherited = keeper.replicas["west"].state.load_certificate(locked)
         assert (inherited.verdict.kind, keeper.roster.find_generation(inherited)) == ("block", 1)

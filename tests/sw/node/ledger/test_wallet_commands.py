@@ -40,7 +40,8 @@ def test_the_shell_lists_and_finds_past_payments(shell):
         assert shell(f"ledger lookup {payer} 2").out == paid.out
         assert "no call" in shell(f"ledger lookup {payer} 3", status=1).err
         assert shell(f"ledger receipt {payee} {short_id} --receipt r").out == paid.out
-        shell(f"verify r --swarm {payee / SWARM} --to 1 --amount 2 --asset credit --issuer 0")
+        demand = "--to 1 --amount 2 --asset credit --issuer 0 --memo"
+        shell(f"verify r --swarm {payee / SWARM} {demand}", "a\nb")
         shell(f"ledger deposit {payee} r")
         shell(f"ledger receipt {payee} {'0' * 16}", status=1)
         assert "ledger lookup" in shell(f"ledger receipt {payee} rent", status=2).err
@@ -87,7 +88,7 @@ def test_the_shell_backs_up_a_running_node_and_submits_a_sweep(shell):
         assert "20 sound" in shell(f"ledger merge heir.backup --swarm {heir / SWARM}").out
         signed = shell(f"ledger sweep {leaver} --to 1 --output sweep.json --ledger heir.backup").out
         assert signed.startswith("210 credit of agent 1 to ")
-        Client(leaver).ledger.pay(20, "credit", 1)
+        Client(leaver).ledger.pay(20, "credit", 1, issuer=1)
         for _ in range(2):
             submitted = shell(f"ledger submit {heir} sweep.json", status=1)
             assert (submitted.out.count("commit "), submitted.err.count("spent-input")) == (19, 1)

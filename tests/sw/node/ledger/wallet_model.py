@@ -165,7 +165,8 @@ class WalletRun:
         else:
             ((arguments["to"], arguments["amount"]),) = pairs
         is_ambiguous = sum(name == order.asset for _, name in self._assets) > 1
-        if not order.is_issue and (is_ambiguous or self.rng.random() < 0.5):
+        is_own = order.issuer == order.payer
+        if not order.is_issue and (is_ambiguous or self.rng.random() < 0.5 or not is_own):
             arguments["issuer"] = self._name_key(order.issuer, swarm)
         if invoice.receipts and order.is_met_by(transfer := invoice.receipts[0].transfer):
             teams = {output.team for output in transfer.outputs[: len(pairs)]}
