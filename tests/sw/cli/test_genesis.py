@@ -60,7 +60,6 @@ def store_swarm(**rules):
         ("1.json 2.json 3.json", "", "4.json", (1, 2)),
         (FOUR, "", "--faults 0", (2, 1)),
         (FOUR, "beat = 0.2", "5.json", (2, 2)),
-        (FOUR, "witnesses = 1", "5.json", (1, 1)),
         (FOUR, "witnesses = 3", "--without robot4:7400", (3, 3)),
     ],
 )
@@ -255,7 +254,7 @@ def read_notes(arguments):
 
 @pytest.mark.parametrize(
     ("options", "rules"),
-    [("--ledger", ""), ("--ledger-version 2", ""), ("", "ledger = true"), ("", "ledger = 2")],
+    [("--ledger", ""), ("", "ledger = true"), ("", "ledger = 2")],
 )
 def test_each_new_ledger_has_version_2(options, rules):
     plain = run_genesis(FOUR)["sections"]
@@ -263,38 +262,34 @@ def test_each_new_ledger_has_version_2(options, rules):
         assert run_genesis(f"{members} {options}", rules)["sections"] == plain | {"ledger": 2}
 
 
-def test_a_ledger_of_version_1_is_raised_only_on_request():
-    present = store_swarm(ledger=True, arithmetic=5, hashed_proposals=True)["sections"]
-    for options, rules in ("", ""), ("", "ledger = true"), ("--ledger-version 1", ""):
-        assert run_genesis(f"{REPLACE} {options}", rules)["sections"]["ledger"] is True
-    for options, rules in ("--ledger", ""), ("--ledger-version 2", ""), ("", "ledger = 2"):
-        assert run_genesis(f"{REPLACE} {options}", rules)["sections"] == present | {"ledger": 2}
-    assert "raises the ledger to version 2" in read_notes(f"{REPLACE} --ledger")
-    assert "version" not in read_notes(REPLACE)
+def test_each_proposal_raises_a_ledger_of_version_1_and_a_low_rule_of_witnesses():
+    present = store_swarm(ledger=True, witnesses=1, arithmetic=5, hashed_proposals=True)["sections"]
+    raised = present | {"ledger": 2, "witnesses": 2}
+    for options, rules in ("", ""), ("", "ledger = true"), ("--ledger", ""), ("", "ledger = 2"):
+        assert run_genesis(f"{REPLACE} {options}", rules)["sections"] == raised
+    assert "raises the ledger to version 2" in read_notes(REPLACE)
 
 
-@pytest.mark.parametrize(("version", "step", "warns"), [(2, 0, True), (2, 1, False), (1, 0, False)])
-def test_over_eight_teams_without_a_route_get_a_warning_in_version_2(version, step, warns):
+def test_a_stated_rule_of_witnesses_must_exceed_the_liars():
+    assert run_genesis(f"{FOUR} --faults 0", "witnesses = 1")["sections"]["witnesses"] == 1
+    assert run_genesis(FOUR, "witnesses = 2")["sections"]["witnesses"] == 2
+    for members in FOUR, REPLACE:
+        with pytest.raises(InvalidInput, match="give at least 2"):
+            run_genesis(members, "witnesses = 1")
+
+
+@pytest.mark.parametrize(("version", "step", "warns"), [(2, 0, True), (2, 1, False), (1, 0, True)])
+def test_over_eight_teams_without_a_route_get_a_warning(version, step, warns):
     teams = [{"prefix": f"t{n}", "agents": [*{n % 4, (n + step) % 4}]} for n in range(9)]
     store_swarm(teams=teams, ledger=version == 1 or 2)
     assert ("coins may not arrive" in read_notes(REPLACE)) == warns
 
 
 def test_a_swarm_keeps_version_2_of_its_ledger():
-    run_genesis(f"{FOUR} --ledger-version 2")
+    run_genesis(f"{FOUR} --ledger")
     for options, rules in ("", ""), ("--ledger", ""), ("", "ledger = true"):
         assert run_genesis(f"{REPLACE} {options}", rules)["sections"]["ledger"] == 2
     assert run_genesis(f"{FOUR} --ledger", "ledger = 2")["sections"]["ledger"] == 2
-    with pytest.raises(InvalidInput, match="has version 2, not 1"):
-        run_genesis(f"{REPLACE} --ledger-version 1")
-
-
-@pytest.mark.parametrize("version", [0, 1, 3])
-def test_a_new_ledger_of_another_version_is_refused(version):
-    run_genesis(FOUR)
-    for members in REPLACE, FOUR:
-        with pytest.raises(InvalidInput, match=f"a new ledger has version 2, not {version}"):
-            run_genesis(f"{members} --ledger-version {version}")
 
 
 EIGHT = " ".join(f"{owner}.json" for owner in range(1, 9))

@@ -71,4 +71,4 @@ def test_a_group_lists_all_its_commands(group, capsys):
 @pytest.mark.parametrize("command", ["run", "fuse", "testnet", "genesis"])
 def test_no_help_offers_a_choice_of_methods_or_ledgers(command, capsys):
     assert main([command, "--help"]) == 0
-    assert not re.search("--arithmetic|--ledger-version", capsys.readouterr().out)
+    assert not re.search("--arithmetic", capsys.readouterr().out)

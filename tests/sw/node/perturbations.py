@@ -33,7 +33,7 @@ from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.consensus.sections import SectionAgent
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import Point
-from tmesh.node.home import CARD, SETTINGS, SWARM, Home
+from tmesh.node.home import CARD, INVENTORY, SETTINGS, SWARM, Home
 from tmesh.node.members import Member, Swarm
 from tmesh.node.node import Node
 from tmesh.node.storage.journal import Journal
@@ -327,7 +327,7 @@ class Run:
 
     def replace_file(self, replace: Any, new: Path, target: Path) -> None:
         """Kill a node just before or after it stores an approval, candidate, swarm file or seal."""
-        is_fatal = target.name not in (CARD, SETTINGS) and self.rng.random() < 0.05
+        is_fatal = target.name not in (CARD, SETTINGS, INVENTORY) and self.rng.random() < 0.05
         if not is_fatal or self.rng.random() < 0.5:
             replace(new, target)
         if is_fatal:

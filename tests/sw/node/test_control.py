@@ -79,14 +79,18 @@ def test_commands_decide_every_kind_and_verify_it(tmp_path, run_command):
     first, second = folders = make_swarm(tmp_path, 2)
     frames = tmp_path / "frames.cert"
 
-    def decide(resource, kind, own, other, *options):
+    def decide(resource, kind, own, other, *options, status=0):
         run_command("node", "believe", second, resource, "--kind", kind, *other, *options)
-        return run_command("node", "decide", first, resource, "--kind", kind, *own, *options).out
+        words = "node", "decide", first, resource, "--kind", kind, *own, *options
+        return run_command(*words, status=status).out
 
     with serving(folders) as clients:
         assert decide("meet", "point", [3, -4.5], [2, -1]) == "2.0 -4.5\n"
-        decide("align", "frames", ["1=0.71,0,0,0.71"], ["0=0.71,0,0,-0.71"])
-        run_command("node", "decide", first, "align", "--abstain", "--certificate", frames)
+        # No cycle checks the only link, so the frames are not backed.
+        decide("align", "frames", ["1=0.71,0,0,0.71"], ["0=0.71,0,0,-0.71"], status=1)
+        run_command(
+            "node", "decide", first, "align", "--abstain", "--certificate", frames, status=1
+        )
         wind = decide("wind", "direction", [0, 1, 0], [1, 0, 0], "--frames", frames)
         deck = decide("deck", "attitude", [1, 0, 0, 0], [0.71, 0, 0, -0.71], "--frames", frames)
         seen = tmesh.Direction([1, 0, 0], frames=clients[1].final("align"))
@@ -101,7 +105,9 @@ def test_commands_decide_every_kind_and_verify_it(tmp_path, run_command):
     assert "in their common frame" in forgetful.warnings[0]
     assert np.array(wind.split(), float) == pytest.approx([0, 1, 0], abs=2e-3)
     assert np.array(deck.split(), float) == pytest.approx([1, 0, 0, 0], abs=2e-3)
-    shown = json.loads(run_command("verify", frames, "--swarm", first / "swarm.json", "--json").out)
+    verify = "verify", frames, "--swarm", first / "swarm.json", "--json"
+    shown = json.loads(run_command(*verify, status=1).out)
+    assert "a cycle of links" in shown["error"]
     assert (shown["kind"], shown["final"], shown["signers"]) == ("frames", True, 2)
     assert shown["value"]["1"] == pytest.approx([0.5**0.5, 0, 0, -(0.5**0.5)], abs=2e-3)
 
@@ -238,12 +244,14 @@ async def test_a_board_fuses_unless_it_lacks_eigenvectors(
 def test_commands_limit_a_belief_take_the_next_number_and_refuse_an_unbacked_value(
     tmp_path, run_command
 ):
-    folders, proof = make_swarm(tmp_path, 4, witnesses=1, window=0.2), tmp_path / "pad.cert"
+    folders, proof = make_swarm(tmp_path, 4, window=0.2), tmp_path / "pad.cert"
     verify = "verify", proof, "--swarm", folders[0] / "swarm.json"
     with serving(folders):
         for folder in folders[1:]:
             run_command("node", "believe", folder, "pad", "west", "--numbers=0-1", "--max-age=600")
         for number, (value, status) in enumerate([("west", 0), ("west", 0), ("east", 1)]):
+            if status:  # the beliefs have ended, and only one other member has an opinion
+                run_command("node", "believe", folders[1], "pad", "east=0.4", "north=0.6")
             words = "pad", "east", "--number", "next", "--certificate", proof
             shown = run_command("node", "decide", folders[0], *words, status=status)
             assert (shown.out, f"this is number {number}\n" in shown.err) == (f"{value}\n", True)

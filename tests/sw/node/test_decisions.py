@@ -33,13 +33,14 @@ async def test_two_lists_of_outcomes_are_one_decision(tmp_path):
 
 @simulated
 async def test_callers_within_the_window_count_and_later_ones_learn_it(tmp_path):
-    async with running(make_swarm(tmp_path, 5, witnesses=1)) as nodes:
+    async with running(make_swarm(tmp_path, 5, witnesses=1)) as nodes:  # f + 1 = 2 count
+        nodes[1].believe("pad", {"east": 0.51, "west": 0.49})
         for number, (delay, winner, late) in enumerate([(0.2, "west", False), (3, "east", True)]):
             first = asyncio.create_task(
                 nodes[0].decide("pad", {"east": 0.51, "west": 0.49}, number)
             )
             await asyncio.sleep(delay)
-            others = await decide_all(nodes[1:], "pad", {"east": 0.01, "west": 0.99}, number)
+            others = await decide_all(nodes[2:], "pad", {"east": 0.01, "west": 0.99}, number)
             assert {(result.label, result.late) for result in others} == {(winner, late)}
             assert not (await first).late
 
@@ -75,8 +76,10 @@ async def test_a_caller_that_signs_after_the_others_have_decided_is_late(
 
 @simulated
 async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path):
-    async with running(make_swarm(tmp_path, witnesses=1)) as nodes:
-        split(0, 1)
+    async with running(make_swarm(tmp_path, 7)) as nodes:
+        split(0, 1, 2, 3)
+        for node in nodes[2:4]:
+            node.believe("pad", EAST)
         first = asyncio.create_task(nodes[0].decide("pad", EAST))
         await asyncio.sleep(3)
         assert not nodes[1].answer("pad", WEST)
@@ -87,7 +90,7 @@ async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path
 
 @simulated
 async def test_beliefs_outlast_restarts_extra_labels_and_spellings(tmp_path):
-    folders = make_swarm(tmp_path, witnesses=1)
+    folders = make_swarm(tmp_path)
     bridge, south = (unicodedata.normalize("NFD", text) for text in ("Brücke", "süd"))
     async with running(folders) as nodes:
         for node in nodes[1:]:
@@ -97,7 +100,8 @@ async def test_beliefs_outlast_restarts_extra_labels_and_spellings(tmp_path):
         for node in nodes[1:]:
             node.forget("Brücke")
     async with running(folders) as nodes:
-        assert (await nodes[0].decide("Brücke", {"nord": 0.6, "süd": 0.4}, 1)).label == "nord"
+        results = await decide_all(nodes[:2], "Brücke", {"nord": 0.6, "süd": 0.4}, 1)
+        assert results[0].label == "nord"
 
 
 @simulated
@@ -155,10 +159,11 @@ async def test_robots_align_and_read_results_in_their_own_frames(tmp_path):
 
 @simulated
 async def test_all_nodes_read_a_choice_and_nobody_can_relabel_it(tmp_path):
-    folders = make_swarm(tmp_path, witnesses=1)
+    folders = make_swarm(tmp_path)
     swarm = Home(folders[0]).swarm
     async with running(folders) as nodes:
         watched = asyncio.ensure_future(anext(nodes[2].watch()))
+        nodes[3].believe("pad", WEST)
         result = await nodes[0].decide("pad", WEST)
         for same in (
             await nodes[1].final("pad"),

@@ -83,7 +83,7 @@ async def test_a_node_catches_up_on_a_map_with_hundreds_of_the_longest_names(tmp
 
 @simulated
 async def test_a_change_of_members_ends_sightings_and_marks_the_old_map(tmp_path):
-    world, old = World(4), make_swarm(tmp_path / "old", witnesses=1)
+    world, old = World(4), make_swarm(tmp_path / "old")
     new = [*old[:3], *make_folders(tmp_path / "new", 1)]
     async with running(old) as nodes:
         for agent, node in enumerate(nodes):
@@ -92,10 +92,10 @@ async def test_a_change_of_members_ends_sightings_and_marks_the_old_map(tmp_path
         await change_members(nodes, new)
     async with running(new) as nodes:
         kept = await nodes[3].decide("where", None)
-        after = await nodes[3].decide("where", world.sight(3), 1)
+        with pytest.raises(TimeoutError):  # the other robots no longer believe anything
+            await asyncio.wait_for(nodes[3].decide("where", world.sight(3), 1), 60)
     assert (before.backed, before.warnings, kept.verdict) == (True, (), before.verdict)
     assert kept.warnings == ("the map is of earlier members; other robots now have the numbers 3",)
-    assert not after.backed  # the other robots no longer believe anything
 
 
 @pytest.mark.parametrize("board", ["ecpix5-tensor", "ecpix5-map"])

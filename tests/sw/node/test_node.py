@@ -21,7 +21,7 @@ from tmesh.support.errors import LinkError
 from .real_time import make_swarm, running
 from .swarms import EAST, WEST
 
-swarm = partial(make_swarm, rules=SectionRules(window=0.3, witnesses=1))
+swarm = partial(make_swarm, rules=SectionRules(window=0.3))
 
 
 def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path) -> None:
@@ -139,7 +139,8 @@ def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path) -> None:
             await asyncio.sleep(0.2)
             for peer in first._transport.exchange.peers.values():
                 peer.unsent.clear()
-            async with running(folders[1:]):
+            async with running(folders[1:]) as others:
+                others[0].believe("pad", EAST)
                 assert (await decision).label == "east"
 
     run_patiently(work())

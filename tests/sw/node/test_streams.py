@@ -300,7 +300,7 @@ def test_the_commands_track_record_and_verify(tmp_path, capsys, monkeypatch):
     assert capsys.readouterr().out.splitlines()[-1].endswith(", 2 signers: 5.0 6.0")
     last = bytes.fromhex(record.read_text().splitlines()[-1])
     record.write_bytes(last)
-    assert main([*verify, "--backed"]) == 0
+    assert main(verify) == 0
     record.write_bytes(last[:-1] + bytes([last[-1] ^ 1]))
     assert main(verify) != 0
     assert "agent 1 did not sign it" in capsys.readouterr().err

@@ -218,5 +218,6 @@ def test_the_commands_reach_a_node_through_its_socket(tmp_path, capsys, monkeypa
     for code, _, reason in timeouts:
         assert code == 124
         assert "1 members of the team 1/ are reachable, and 2 are needed" in reason
-    assert (status, "no certificate of 1/" in notes) == (0, True)
+    assert (status, "no certificate of 1/" in notes) == (1, True)
+    assert "only from teams with unchecked frames" in notes  # the team has a single link
     assert json.loads(printed)["local_frames"][1] == pytest.approx([0.707, 0, 0, 0.707], abs=2e-3)

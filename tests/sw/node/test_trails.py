@@ -198,7 +198,7 @@ async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
 
 @simulated
 async def test_a_change_of_members_ends_a_believed_trail_and_marks_the_old_map(tmp_path):
-    trails, old = draw_flight(4, 2).to_trails(), make_swarm(tmp_path / "old", witnesses=1)
+    trails, old = draw_flight(4, 2).to_trails(), make_swarm(tmp_path / "old")
     new = [*old[:3], *make_folders(tmp_path / "new", 1)]
     async with running(old) as nodes:
         for node, trail in zip(nodes, trails, strict=True):
@@ -207,8 +207,9 @@ async def test_a_change_of_members_ends_a_believed_trail_and_marks_the_old_map(t
         await change_members(nodes, new)
     async with running(new) as nodes:
         kept = await nodes[3].decide("where", None)
-        after = await nodes[3].decide("where", trails[3], 1)
-    assert (kept.verdict, after.verdict.reasons) == (before.verdict, {3: "no link"})
+        with pytest.raises(TimeoutError):  # the other robots no longer believe anything
+            await asyncio.wait_for(nodes[3].decide("where", trails[3], 1), 60)
+    assert kept.verdict == before.verdict
     assert kept.warnings == ("the map is of earlier members; other robots now have the numbers 3",)
 
 

@@ -64,11 +64,12 @@ async def test_an_inquiry_names_the_transaction(tmp_path):
 
 @simulated
 async def test_no_member_can_commit_a_stored_belief_again(tmp_path):
-    async with running(make_swarm(tmp_path, witnesses=1)) as (caller, *others):
+    async with running(make_swarm(tmp_path)) as (caller, *others):
         for node in others:
             node.believe("coin", ALICE)
         assert (await caller.decide("coin", ALICE)).value == PAID
-        assert (await caller.decide("coin", ALICE, 1)).value.verdict == "undecided"
+        with pytest.raises(TimeoutError):  # the caller stays the only witness
+            await asyncio.wait_for(caller.decide("coin", ALICE, 1), 60)
 
 
 @simulated
@@ -102,7 +103,7 @@ def test_the_commands_and_the_client_decide_and_verify(tmp_path, monkeypatch, ca
             await asyncio.to_thread(call_node)
 
     run_patiently(serve())
-    verify = f"verify coin.cert --swarm {folder}/swarm.json --backed"
+    verify = f"verify coin.cert --swarm {folder}/swarm.json --number 1"
     assert "commit pay Alice" in run_command(verify).out
     assert "all lower numbers" in run_command(verify).err
     assert json.loads(run_command(f"{verify} --json").out)["value"] == vars(PAID)

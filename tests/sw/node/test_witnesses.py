@@ -23,13 +23,13 @@ async def call_in_vain(node, count):
     assert all(isinstance(outcome, TimeoutError) for outcome in outcomes)
 
 
-@pytest.mark.parametrize(("rules", "door"), [({}, "closed"), ({"witnesses": 1}, "open")])
+@pytest.mark.parametrize("rules", [{}, {"witnesses": 1}], ids=["default", "an older swarm"])
 @simulated
-async def test_an_early_member_decides_alone_only_by_a_stated_rule(tmp_path, rules, door):
+async def test_an_early_member_never_decides_alone(tmp_path, rules):
     async with running(make_swarm(tmp_path, **rules)) as (first, *others):
         calls = [decide_later(node, 4, "door", "closed") for node in others]
         results = await asyncio.gather(first.decide("door", "open"), *calls)
-    assert [result.value for result in results] == 4 * [door]
+    assert [result.value for result in results] == 4 * ["closed"]
 
 
 @pytest.mark.parametrize("count", [4, 7])
