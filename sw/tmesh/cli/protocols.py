@@ -13,7 +13,7 @@ from tmesh.cli.options import (
     warn_of_unused_settings,
     write_json,
 )
-from tmesh.cli.outputs import check_files
+from tmesh.cli.outputs import COMPARISON, check_files
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -77,7 +77,8 @@ def protocols(
     if chosen is not None and chosen.payments is not None:
         raise InvalidInput("payments: the other protocols keep no ledger; use `tmesh run`")
     outputs = {"--output": output, "--json": json_path, "--picture": picture}
-    check_files(outputs, [report.RUNS, scenario, *(list_inputs(chosen) if chosen else ())])
+    inputs = [report.RUNS, scenario, *(list_inputs(chosen) if chosen else ())]
+    check_files(outputs, inputs, results=COMPARISON)
     check_runs(output)
     if chosen is None:
         if rounds and channel != "wifi":

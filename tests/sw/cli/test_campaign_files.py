@@ -82,12 +82,14 @@ def test_no_output_replaces_a_file_that_the_campaign_needs(option, victim, capsy
     assert read_folder() == before
 
 
-def test_the_default_output_replaces_only_earlier_results(capsys):
+def test_the_output_replaces_only_earlier_results(capsys):
     write_study("majority = [0.8]")
     Path("study.csv").write_text("my,notes\n")
     assert main(["campaign", "study.toml"]) == 2
     assert "--output" in capsys.readouterr().err
+    assert main(["campaign", "study.toml", "--output", "study.csv"]) == 2
     assert Path("study.csv").read_text() == "my,notes\n"
+    Path("study.csv").unlink()
     assert main(["campaign", "study.toml", "--output", "study.csv"]) == 0
     assert main(["campaign", write_study("majority = [0.9]")]) == 0
     assert read_column("majority") == ["0.9"]

@@ -78,7 +78,7 @@ def test_signed_data_replace_no_users_file(command, capsys):
 
 
 def test_each_output_replaces_only_its_own_sort(capsys):
-    check_kept("fuse points.csv --kind point --json notes", "notes", "not JSON", capsys)
+    check_kept("fuse points.csv --kind point --json notes", "notes", "no such results", capsys)
     check_kept("node decide a way east --certificate receipt", "receipt", "a receipt", capsys)
 
 

@@ -18,6 +18,8 @@ def inputs(tmp_path, monkeypatch):
     Path("points.csv").write_text("x,y\n1,2\n1,2\n1,3\n1,2\n")
     Path("swarm.toml").write_text("agents = 4\ndevice = 'model'\nedges = 'ring.csv'\n")
     Path("asks.toml").write_text("agents = 4\n[question]\nkind = 'point'\nfile = 'points.csv'\n")
+    Path("monday.csv").write_text("agent,seed,x\na,1,2\n")
+    Path("monday.json").write_text('[\n  {"agent": "a", "x": 1, "y": 2}\n]\n')
     Path("rules.toml").write_text("beat = 0.2\n")
     Path("soft.csv").symlink_to("ring.csv")
     os.link("ring.csv", "hard.csv")
@@ -43,6 +45,14 @@ def read_files():
         "protocols swarm.toml --output ring.csv",
         "protocols swarm.toml --json build/protocols.jsonl",
         "fuse points.csv --output points.csv",
+        "fuse points.csv --kind point --output monday.csv",
+        "fuse points.csv --kind point --json monday.json",
+        "run swarm.toml --json monday.json",
+        "protocols swarm.toml --json monday.json",
+        "run swarm.toml --report monday.csv",
+        "protocols swarm.toml --output monday.csv",
+        "board --trace monday.csv",
+        "ledger sweep net/0 --to 0 --output monday.json",
         "board --trace same.vcd --json same.vcd",
         "node decide net/0 pad east=1 --certificate net/0/swarm.json",
         "genesis net/0/member.json --output net/0/secret.key",
@@ -56,6 +66,15 @@ def test_a_command_refuses_to_destroy_a_file(command, capsys):
     assert main(command.split()) == 2
     assert "would replace" in capsys.readouterr().err
     assert read_files() == before
+
+
+def test_fuse_replaces_its_own_earlier_results():
+    command = ["fuse", "points.csv", "--kind", "point", "--output", "a.csv", "--json", "a.json"]
+    assert main(command) == 0
+    before = read_files()
+    Path("points.csv").write_text("x,y\n5,6\n")
+    assert main(command) == 0
+    assert all(Path(name).read_bytes() != before[Path(name)] for name in ("a.csv", "a.json"))
 
 
 def test_outputs_may_share_a_device_and_lie_in_a_nodes_folder():

@@ -25,7 +25,7 @@ DECISIONS = {
     "retry": ("caf\u00e9 pad", EIGHT, 1),
     "abort": ("gate", Transaction("drone 7", 0.1), 0),
     "undecided": ("lift", Transaction("drone 7", 0.5), 0),
-    "unbacked": ("door", ["open", None, None, None], 0),
+    "unbacked": ("door", ["open", "shut", None, None], 0),
     "no-value": ("north", APART, 0),
 }
 
@@ -47,7 +47,7 @@ def place(tmp_path_factory):
 
     @simulated
     async def decide():
-        folders = make_swarm(place, witnesses=1)
+        folders = make_swarm(place)
         async with running(folders) as nodes:
             for name, decision in DECISIONS.items():
                 (place / name).write_bytes((await decide_all(nodes, *decision))[0].encoded)
@@ -68,10 +68,12 @@ def enter_place(place, monkeypatch):
     ("words", "reason"),
     [
         (["choice"], None),
-        (["choice", "--resource=way", "--number=0", "--backed"], None),
+        (["choice", "--resource=way", "--number=0"], None),
         (["commit", "--commits=drone 7", "--resource=cafe\u0301 pad"], None),
         (["retry", "--commits=drone 8", "--number=1"], None),
         (["retry", "--commits=drone 8"], "its number is 1, and not 0"),
+        (["retry", "--resource=cafe\u0301 pad"], "its number is 1, and not 0"),
+        (["retry", "--number=1"], None),
         (["commit", "--number=1"], "its number is 0, and not 1"),
         (["commit", "--commits=drone 7", "--resource=gate"], "its resource is"),
         (["commit", "--commits=drone 8"], "its transaction is"),
@@ -92,11 +94,15 @@ def test_verify_succeeds_only_if_a_script_may_act(words, reason, capsys):
     assert "error" not in fields if reason is None else reason in fields["error"]
 
 
-def test_a_lone_tick_must_be_backed_but_a_recording_need_not(place):
+def test_each_tick_must_be_backed_and_a_recording_is_still_printed_whole(place, capsys):
     assert main(["verify", "tick"]) == 0
     assert main(["verify", "lonely tick"]) == 1
-    (place / "recording").write_text((place / "lonely tick").read_bytes().hex() + "\n")
-    assert main(["verify", "recording"]) == 0
+    backed, lonely = ((place / name).read_bytes().hex() + "\n" for name in ("tick", "lonely tick"))
+    for lines, status in ([backed], 0), ([lonely, backed], 1):
+        (place / "recording").write_text("".join(lines))
+        capsys.readouterr()
+        assert main(["verify", "recording"]) == status
+        assert capsys.readouterr().out.count("\n") == len(lines)
 
 
 @pytest.mark.parametrize(

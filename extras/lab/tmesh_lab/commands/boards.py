@@ -5,7 +5,8 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import Seeds, check_outputs
+from tmesh.cli.options import Seeds
+from tmesh.cli.outputs import check_files
 
 
 def boards(
@@ -24,5 +25,5 @@ def boards(
     """Print size and speed of each board's design, and their changes between commits."""
     from tmesh_lab.fpga.figures import update
 
-    check_outputs(file)
+    check_files({"--file": file})
     update(file, name, root, seeds)
