@@ -99,3 +99,8 @@ def test_a_failing_plugin_is_named_in_one_line(statement, status, reason, capsys
     assert main(["run", "swarm.toml"]) == status
     [line] = capsys.readouterr().err.splitlines()
     assert reason in line
+
+
+def test_a_function_may_have_annotations_that_only_a_type_checker_knows():
+    Path("judges.py").write_text("def judge(transfer: Transfer) -> Belief:\n    return 0.25\n")
+    assert plugins.load_function("judge", "judges.py:judge", ["transfer"])(None) == 0.25
