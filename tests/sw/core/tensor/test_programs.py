@@ -71,7 +71,7 @@ def test_a_repeated_program_is_checked_and_planned_once(open_core):
 
 
 def test_the_cache_and_a_loop_keep_their_memory_bounded(monkeypatch):
-    monkeypatch.setattr(programs, "CAPACITY", 1 << 20)
+    monkeypatch.setattr(programs, "_programs", programs.BoundedCache(1 << 20))
     rng, core = np.random.default_rng(2), tmesh.open_core(tolerance=0.5)
     states = draw_states(rng, 300, length=0.5)
 

@@ -52,6 +52,9 @@ class CallPlan:
 #: and False if its kernel is not worth loading yet.
 Planner = Callable[[str, Options, list[Shape]], CallPlan | bool | None]
 
+#: The bytes of the plans that a runner keeps. Each size of a batch has its own, with its marks.
+PLAN_BYTES = 4 << 20
+
 
 class PassRunner:
     """Runs calls by the passes of a `planner`, or else by the methods of the `plain` version.
@@ -61,7 +64,7 @@ class PassRunner:
 
     def __init__(self, plain: Any, planner: Planner) -> None:
         self.plain, self._planner = plain, planner
-        self._plans = BoundedCache()
+        self._plans = BoundedCache(PLAN_BYTES)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return PassRunner, (self.plain, self._planner)  # kernels cannot be copied

@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-#: The bytes that a cache holds at most. One entry may take a quarter of them.
+#: The bytes that a cache holds at most, by default. One entry may take a quarter of them.
 CAPACITY = 32 << 20
 
 #: Each entry counts as at least so many bytes, which bounds the number of small ones.
@@ -22,13 +22,14 @@ _SAMPLED_BYTES = 1 << 11
 class BoundedCache(dict[Any, Any]):
     """A dictionary that starts over when it is full. So a hit needs no bookkeeping and no lock."""
 
-    _size = 0
+    def __init__(self, capacity: int = CAPACITY) -> None:
+        self._capacity, self._size = capacity, 0
 
     def store(self, key: Any, entry: Any, size: int) -> None:
         """Keep an `entry` that holds so many bytes, unless it is too large."""
-        if size > CAPACITY // 4:
+        if size > self._capacity // 4:
             return
-        if self._size + size + _MIN_ENTRY_BYTES > CAPACITY:
+        if self._size + size + _MIN_ENTRY_BYTES > self._capacity:
             self.clear()
             self._size = 0
         self._size += size + _MIN_ENTRY_BYTES
