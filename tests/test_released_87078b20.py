@@ -321,7 +321,7 @@ def test_coins_that_crossed_teams_are_spent_once(release):
             await check_spent(nodes["echo"], "crossed-again")
 
             # The earlier members certified the transfer that made golf's only coin.
-            receipt = await nodes["golf"].ledger.pay(33, "credit", nodes["echo"].agent)
+            receipt = await nodes["golf"].ledger.pay(33, "credit", nodes["echo"].agent, issuer=4)
             receipt.verify(Swarm.load("teams/golf/swarm.json"))
             assert await nodes["golf"].ledger.balance() == []
 

@@ -290,6 +290,7 @@ def test_stored_beliefs_keep_their_limits(folders: list[Path], resource: str, nu
                 ask_socket(folders[0], "decide", evidence="open", **slot)
             )
             assert select(await question, slot) == slot
+            await ask_socket(folders[2], "decide", evidence="open", **slot)  # a second witness
             assert (await decision)["value"] == "open"
 
     run_patiently(work())

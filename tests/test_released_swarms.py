@@ -126,7 +126,9 @@ def test_used_ids_pay_once_and_the_ledger_pays_again(swarm, release, ask):
                 assert (await ask(command))["id"] == transfer
             for home, wallet in record["wallets"].items():
                 check_nested(await ask(f"ledger balance {home}"), wallet["balance"])
-            receipt = await nodes[1].ledger.pay(1, "credit", nodes[2].ledger.key)
+            ledger = nodes[1].ledger
+            issuer = (await ledger.balance(asset="credit"))[0].issuer
+            receipt = await ledger.pay(1, "credit", nodes[2].ledger.key, issuer=issuer)
             receipt.verify(Swarm.load(Path(swarm, "swarm.json")))
 
     run_patiently(work())
