@@ -87,8 +87,8 @@ class CompiledRounding(Rounding):
             return [plain(*broadcast(*(x._replace(array=y, lead=y.shape[:-2]) for x, y in pairs)))]
 
         lead, rows = operands[0].lead, operands[0].rows
-        if not rows:  # a kernel would not see an invalid operand that is broadcast to no row
-            return plain(*operands)
+        if not rows and any(x.array.size for x in operands):
+            return plain(*operands)  # a kernel would not see an operand that no row uses
         rounded, marks = np.empty((rows, *shape), np.int64), np.zeros((rows, 1), np.int64)
         with KernelAttempt(may_load=self._may_load):
             tables = [_tabulate(to_plain(x.flatten(x.array))) for x in operands]
