@@ -18,7 +18,9 @@ _MAX_SUBJECTS = 8
 #: The most assets that one warning names.
 _MAX_ASSETS = 5
 
-_SWEEP = "run `tmesh ledger sweep` on its machine, and destroy its key once that has committed"
+_SWEEP = (
+    "run `tmesh ledger sweep` on a folder with its key, and destroy its key once that has committed"
+)
 
 #: The search for the leavers' coins delays an approval by this long at most.
 _SEARCH_SECONDS = 10.0

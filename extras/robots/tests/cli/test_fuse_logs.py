@@ -139,10 +139,10 @@ def test_a_pose_graph_gives_one_trajectory_with_its_ids_as_times() -> None:
 )
 def test_tum_is_refused_without_poses(text: str, options: str, message: str, capsys) -> None:
     Path("log.csv").write_text(text)
-    Path("out.txt").write_text("old")
+    Path("out.txt").write_text(earlier := "0 0 0 0 0 0 0 1\n")
     assert fuse(f"log.csv {options} --tum out.txt") != 0
     assert message in capsys.readouterr().err
-    assert Path("out.txt").read_text() == "old"
+    assert Path("out.txt").read_text() == earlier
 
 
 def test_tum_refuses_a_pipe_which_it_cannot_read_twice(capsys) -> None:

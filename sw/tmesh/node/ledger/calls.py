@@ -281,7 +281,8 @@ class Ledger:
     ) -> Receipt | None:
         """Give pads back, and return the receipt, or None if the node had none of them.
 
-        Each `Lease` with one of the pads ends as this call begins, however the call ends.
+        Each `Lease` with one of the pads ends as this call begins, however the call ends. A name
+        without any pad is refused as `no-pad`, unless another pad has been released.
         """
         names = self._name_pads(pads, issuer, team)
         async with self._limit_wait(timeout, None, names[0].team):

@@ -67,9 +67,12 @@ class Tenant:
             failures += 1
 
     async def release(self, names: Sequence[PadName]) -> Receipt | None:
-        """Free those pads that name this node as their holder. Return None if none does."""
+        """Free those pads that name this node as their holder. Return None if none does.
+
+        It then raises `Refused` if a name has no pad, since the caller may have meant another.
+        """
         with self._terms.releasing(names):
-            await catch_up(self._service)
+            is_fresh = not await catch_up(self._service)
             for failures in itertools.count():
                 coins = (coin for name in names for coin in self._keeper.store.find_pads(*name))
                 rules, key = self._service.pads, self._keeper.key
@@ -77,6 +80,9 @@ class Tenant:
                     break
                 if receipt := await self._hand_over(own, "", Transfer(), failures):
                     return receipt
+        for name in names:
+            if is_fresh and not self._keeper.store.find_pads(*name):
+                raise self._refuse_name(name, "none")
         return None
 
     async def remove(self, name: PadName) -> None:
@@ -106,11 +112,16 @@ class Tenant:
         pads = []
         for name in names:
             if len(coins := self._keeper.store.find_pads(*name)) != 1:
-                made = "several" if coins else "none"
-                raise Refused(Cause.NO_PAD, f"{name.issuer.hex()} has {made} of {name.asset!r}")
+                raise self._refuse_name(name, "several" if coins else "none")
             self._check_free(coins[0])
             pads += coins
         return pads
+
+    def _refuse_name(self, name: PadName, made: str) -> Refused:
+        if name.issuer != self._keeper.key:
+            return Refused(Cause.NO_PAD, f"{name.issuer.hex()} has {made} of {name.asset!r}")
+        advice = "for another member's pad, give its --issuer"
+        return Refused(Cause.NO_PAD, f"this node has {made} of {name.asset!r}; {advice}")
 
     def _measure_wait(self, coin: Coin) -> float:
         """Return the seconds until this node may take a pad."""

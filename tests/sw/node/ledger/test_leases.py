@@ -59,6 +59,7 @@ async def test_a_pad_is_taken_renewed_released_and_removed(tmp_path, version):
         await expect_refusal(two.lease("dock", issuer=0), Cause.HELD)
         await expect_refusal(port.remove_pad("dock"), Cause.HELD)
         assert await two.release("dock", issuer=0) is None
+        assert "give its --issuer" in str(await expect_refusal(two.release("dock"), Cause.NO_PAD))
         await asyncio.sleep(20)
         second = await one.lease("dock", issuer=0)
         await asyncio.sleep(20)
