@@ -7,10 +7,12 @@ import numpy as np
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.calls import FloatCall
 from tmesh.core.devices.turns import find_lock
+from tmesh.core.numeric import ComplexArray
 from tmesh.core.tensor.calls.passes import Arrays, Options, PassRunner
 from tmesh.core.tensor.calls.stages import StagedCalls
+from tmesh.core.tensor.exact import plain
 from tmesh.core.tensor.exact.shadow import open_shadow
-from tmesh.core.tensor.exact.values import StoredValue
+from tmesh.core.tensor.exact.values import DeferredValue, StoredValue, build_value
 from tmesh.core.tensor.twin.unit import TwinUnit
 from tmesh.support.errors import InvalidInput
 
@@ -72,3 +74,9 @@ class DeferredShadow:
         except InvalidInput:
             return []
         return list(map(StoredValue, seen, self._replayer.shadow.run(*work)[0]))
+
+
+def defer_trace(x: ComplexArray, kept: tuple[int, ...], result: ComplexArray) -> DeferredValue:
+    """Return the value of a partial trace. It keeps only its terms, since `x` may be far larger."""
+    terms, seen = plain.gather_terms(np.asarray(x), kept), result.copy()
+    return lambda: build_value(seen, plain.sum_terms(terms))

@@ -278,7 +278,7 @@ def test_a_small_partial_trace_keeps_no_copy_of_its_large_operand():
     results = [core.partial_trace(x, 0) for _ in range(100)]
     held, _ = tracemalloc.get_traced_memory()
     tracemalloc.stop()
-    assert held < 5 * x.nbytes
+    assert held < 10 * x.nbytes
     assert np.array_equal(results[-1].exact, np.eye(2) / 2)
 
 

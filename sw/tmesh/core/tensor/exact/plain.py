@@ -22,7 +22,7 @@ class PlainShadow:
         return [conjugate(u, x)]
 
     def partial_trace(self, x: ComplexArray, kept: Sequence[int]) -> Arrays:
-        return [_symmetrise(_reduce(x, kept))]
+        return [sum_terms(gather_terms(x, kept))]
 
     def evolve(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> Arrays:
         *states, weight = _step(u, [_normalise(a), _normalise(b)])
@@ -77,7 +77,8 @@ def _step(u: ComplexArray, qubits: list[ComplexArray]) -> Arrays:
     """Return each of the `qubits` after the operator `u` on all of them, and then the weight."""
     joint = conjugate(u, functools.reduce(_join, qubits))
     weight = joint.trace(0, -2, -1).real
-    return [*(_reduce(joint, [n]) / weight[..., None, None] for n in range(len(qubits))), weight]
+    reduced = (gather_terms(joint, [n]).sum(axis=-3) for n in range(len(qubits)))
+    return [*(each / weight[..., None, None] for each in reduced), weight]
 
 
 def _join(a: ComplexArray, b: ComplexArray) -> ComplexArray:
@@ -85,10 +86,15 @@ def _join(a: ComplexArray, b: ComplexArray) -> ComplexArray:
     return product.reshape(*product.shape[:-4], size, size)
 
 
-def _reduce(x: ComplexArray, kept: Sequence[int]) -> ComplexArray:
+def gather_terms(x: ComplexArray, kept: Sequence[int]) -> ComplexArray:
+    """Return the blocks (..., terms, k, k) whose sum is the partial trace of each matrix."""
     size = x.shape[-1]
-    terms = x.reshape(*x.shape[:-2], size * size).take(_list_terms(size, tuple(kept)), axis=-1)
-    return np.add.reduce(terms, axis=-3)
+    return x.reshape(*x.shape[:-2], size * size).take(_list_terms(size, tuple(kept)), axis=-1)
+
+
+def sum_terms(terms: ComplexArray) -> ComplexArray:
+    """Return the Hermitian part of the partial traces with these `terms`."""
+    return _symmetrise(terms.sum(axis=-3))
 
 
 @functools.cache
