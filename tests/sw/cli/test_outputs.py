@@ -77,6 +77,27 @@ def test_fuse_replaces_its_own_earlier_results():
     assert all(Path(name).read_bytes() != before[Path(name)] for name in ("a.csv", "a.json"))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "command",
+    [
+        "run swarm.toml --json a.json --report a.html",
+        "run stream.toml --json a.json",
+        "run ledger --set device=model --json a.json",
+        "run --linear --json a.json",
+        "campaign study.toml --json a.json",
+        "campaign study.toml --output a.parquet",
+        "protocols point.toml --seeds 1 --output a.csv --json a.json",
+        "protocols --agents 20 --seeds 1 --rounds --adversary mute --output a.csv --json a.json",
+    ],
+)
+def test_a_command_replaces_its_own_earlier_results(command):
+    Path("point.toml").write_text(point := "agents = 4\nquestion.kind = 'point'\n")
+    Path("stream.toml").write_text(f"{point}hertz = 2\nseconds = 1\n")
+    Path("study.toml").write_text("scenario = 'swarm.toml'\nseeds = 1\n[vary]\nmajority = [0.8]\n")
+    assert [main(command.split()), main(command.split())] == [0, 0]
+
+
 def test_outputs_may_share_a_device_and_lie_in_a_nodes_folder():
     check_files({"--json": Path(os.devnull), "--output": Path(os.devnull)}, [Path(os.devnull)])
     check_files({"--certificate": Path("net/0/pad.cert"), "--json": Path("secret.key")})
