@@ -29,7 +29,7 @@ def run_fusion[Result](
     kind: Kind[Any, Any, Any],
     device: "TensorEngine",
     fuse: Callable[[FusionCore], Result],
-    identify: Callable[[Result], object] = lambda result: result,
+    identify: Callable[[Result], object],
 ) -> Result:
     """Return what `fuse` computes on `device`, or else on `model`, which gives the same bits.
 

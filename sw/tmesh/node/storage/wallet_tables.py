@@ -198,12 +198,12 @@ class WalletTables(CheckedTables):
             row = call_id, _hash_id(call_id), *call.entry, int(call.is_bare)
             self._write_rows(CALLS, [row], "REPLACE")
 
-    def find_usual_issuer(self, asset: str) -> bytes | None:
+    def find_stored_issuer(self, asset: str) -> bytes | None:
         """Return the issuer that a release up to 0.14.0 has stored for a bare name, if any."""
         row = self._find_by_key(NAMES, asset)
         return None if row is None else row[1]
 
-    def write_usual_issuer(self, asset: str, issuer: bytes) -> None:
+    def write_stored_issuer(self, asset: str, issuer: bytes) -> None:
         """Copy the meaning of a bare name from another file."""
         self._write_rows(NAMES, [(asset, issuer)], "REPLACE")
 

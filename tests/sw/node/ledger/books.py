@@ -49,7 +49,7 @@ async def count_credit(nodes):
 
 def store_name(node, asset, issuer):
     """Give a bare name an issuer, as a payment did up to release 0.14.0."""
-    node._host.ledger.file.write_usual_issuer(asset, issuer)
+    node._host.ledger.file.write_stored_issuer(asset, issuer)
 
 
 def read_state(node, team=""):

@@ -142,7 +142,7 @@ async def test_a_backup_with_false_rows_misleads_a_newcomer_in_nothing(
         ledger = nodes[3].ledger
         assert (await ledger.balance(), await ledger.lookup("rent")) == ([], None)
         await nodes[0].ledger.pay(5, "credit", key, timeout=30)
-        assert nodes[3]._host.ledger.file.find_usual_issuer("credit") is None
+        assert nodes[3]._host.ledger.file.find_stored_issuer("credit") is None
         await ledger.pay(2, "credit", 1, issuer=0, timeout=30)
         assert await count_credit(nodes) == [65, 2, 0, 3]
         assert ledger.receipt(receipt.id) is not None
