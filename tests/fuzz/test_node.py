@@ -195,7 +195,6 @@ class Bench:
         approvals = sign_approvals(self.folders, proposal)
         opening = sign_item(self.list_signers()[1], Slot("pad"), OPENINGS, encode_evidence("a", 1))
         catch_up = {4: Reconciler([bytes(32)]).open(), 5: [Slot("dock").id], 6: finals}
-        catch_up |= {7: b"", 8: catch_up[4]}
         trees = {
             Subject.CATCH_UP: [[VERSION, *message] for message in catch_up.items()],
             Subject.PULSE: [[[[2, 5, 0]], [bytes(16)] * 3]],

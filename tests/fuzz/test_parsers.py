@@ -153,9 +153,10 @@ def datagrams() -> tuple[list[bytes], Callable[[bytes], object]]:
         )
     )
     hello = one.peers[1].build_hello(("", 2)).data
-    (answer,) = other.receive(hello, ("", 1), 0.0)
-    (last,) = one.receive(answer.data, ("", 2), 0.0)
-    other.receive(last.data, ("", 1), 0.0)
+    in_flight = [hello]
+    while in_flight:  # the handshake ends when a side has nothing to answer
+        answers = [sent for data in in_flight for sent in other.receive(data, ("", 1), 0.0)]
+        in_flight = [sent.data for each in answers for sent in one.receive(each.data, ("", 2), 0.0)]
     sealed = [one.peers[1].session.seal(WHOLE + bytes(size)) for size in (0, 9, 1000)]
 
     def received(data: bytes) -> None:

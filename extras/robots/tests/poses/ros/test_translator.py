@@ -106,6 +106,10 @@ def test_a_robot_outside_the_common_frame_gets_no_result_in_it() -> None:
     wind = tmesh.Direction([1, 0, 0], frames=frames)
     direction = tmesh.fuse([wind, wind, None], faults=0).verdict
     with pytest.raises(tmesh.InvalidInput, match="no frame for this robot"):
-        make_translator("frames", agent=2).build_result("frames", frames, STAMP)
+        make_translator("frames", agent=2, allow_unbacked=True).build_result(
+            "frames", frames, STAMP
+        )
     with pytest.raises(tmesh.InvalidInput, match="this bridge lacks"):
-        make_translator("direction").build_result("direction", direction, STAMP)
+        make_translator("direction", allow_unbacked=True).build_result(
+            "direction", direction, STAMP
+        )
