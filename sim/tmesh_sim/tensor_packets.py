@@ -327,6 +327,8 @@ def _draw_refused(config: CoreConfig, rng: np.random.Generator) -> Iterator[Word
         runs = np.zeros((3, 8), dtype=np.int64)
         runs[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())
         yield build_packet(config, Command.TILES, runs)
+    for axis in range(tensor.list_run_limits(config)["axis"], 8):
+        yield build_packet(config, Command.TILES, np.array([tensor.TileRun(0, 0, axis, 0)]))
     for kind in range(len(tensor.Pass), 1 << tensor.PASS_BITS):
         yield build_packet(config, Command.TILES, np.array([tensor.TileRun(kind, 0, 0, 0)]))
     yield packet(config, Command.PUT_STATES, 0)

@@ -62,6 +62,7 @@ static void run(uint8_t command, uint32_t argument, const int32_t *numbers, uint
 }
 
 __attribute__((section(".start"))) void start(void) {
+  engine_reset(ENGINE); /* this program has no startup code, so a restart clears no variable */
   ENGINE[ENGINE_INTERRUPT / 4] = 1;
   run(ENGINE_PUT_STATES, engine_argument(QUBITS, 0, 0), qubits, QUBITS);
   run(ENGINE_PUT_OPERATORS, engine_argument(ENGINE_OPERATOR_QUADS, 0, 0), unitary,

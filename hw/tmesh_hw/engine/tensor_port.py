@@ -208,9 +208,12 @@ class TensorPort(wiring.Component):
 
 
 def _exceed_limits(quad: Any, limits: Sequence[int]) -> Value:
-    """Tell whether any unsigned number of a `quad` reaches its limit, which is a power of two."""
-    numbers = zip(quad, limits, strict=True)
-    return Cat(number[(limit - 1).bit_length() :] for number, limit in numbers).any()
+    """Tell whether any unsigned number of a `quad` reaches its limit."""
+    flags = []
+    for number, limit in zip(quad, limits, strict=True):
+        bits = (limit - 1).bit_length()
+        flags += [number[bits:].any(), number[:bits].matches(*range(limit, 1 << bits))]
+    return Cat(flags).any()
 
 
 def _look_up(m: Module, header: Any, rule: Callable[[QuadSpec, int], int]) -> Signal:

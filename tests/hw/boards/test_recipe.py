@@ -16,7 +16,10 @@ pytest.importorskip("amaranth_boards", reason="make fpga")
 
 from amaranth_boards.arty_a7 import ArtyA7_35Platform
 from amaranth_boards.colorlight_5a75b_r7_0 import Colorlight_5A75B_R70Platform
+from amaranth_boards.de0 import DE0Platform
+from amaranth_boards.icebreaker import ICEBreakerPlatform
 from amaranth_boards.orangecrab_r0_2 import OrangeCrabR0_2_25FPlatform
+from amaranth_boards.tang_nano import TangNanoPlatform
 from amaranth_boards.ulx3s import ULX3S_85F_Platform
 
 EXAMPLE = Path(__file__).parents[3] / "examples/core/build_for_an_orangecrab.py"
@@ -76,6 +79,7 @@ def test_a_vendor_without_tools_gets_sources_and_constraints(tmp_path):
     assert set(re.findall(r"LOC (\w+)", constraints)) == {"E3", "A9", "D10"}
     assert re.findall(r"create_clock .*-period ([\d.]+)", constraints) == ["10.0"]
     assert "module top(" in (made.folder / "top.v").read_text(encoding="utf-8")
+    assert not re.search(r"\(\* *(top|generator)\b", (made.folder / "top.v").read_text("utf-8"))
     assert "build_top.sh" in str(made)
     with pytest.raises(NotSupported, match=r"must be the oscillator's 1e\+08 Hz, not 9.6e\+07 Hz"):
         build_engine(ArtyA7_35Platform(), clock_hz=96e6, folder=tmp_path)
@@ -87,6 +91,9 @@ def test_a_vendor_without_tools_gets_sources_and_constraints(tmp_path):
     [
         (ULX3S_85F_Platform, {}, "must be an instance of Amaranth's Platform"),
         (OrangeCrabR0_2_25FPlatform(), {}, "OrangeCrabR0_2_25F has no uart 0; add a UARTResource"),
+        (ICEBreakerPlatform(), {}, "the iCE40UP5K is too small"),
+        (TangNanoPlatform(), {}, "the GW1N-LV1QN48C6/I5 is too small"),
+        (DE0Platform(), {}, "the EP3C16 is too small"),
         (ULX3S_85F_Platform(), {"uart": 1}, "has no uart 1"),
         (ArtyA7_35Platform(), {"sources_only": "no"}, "^sources_only must be"),
         (ULX3S_85F_Platform(), {"clock_hz": 25e6}, "within 2% of an integer .*, not 8.33; "),

@@ -25,7 +25,8 @@ from tmesh_hw.layouts import word_layout
 from tmesh_sim.exports import findings
 
 #: The addresses, the responses and the depth that the sheet states.
-CONTROL, SEND, SEND_LAST, RECEIVE, QUEUES, INTERRUPT = 0x14, 0x40, 0x44, 0x48, 0x4C, 0x50
+CONTROL, SEND, SEND_LAST, RECEIVE, QUEUES, INTERRUPT = 0x14, 0x40, 0x44, 0x48, 0x54, 0x50
+UNFINISHED = 0x58
 OKAY, SLVERR, DEPTH = 0, 2, 64
 
 ROOT_OF_SWAP = ((1 + 1j) * np.eye(4) + (1 - 1j) * np.eye(4)[[0, 2, 1, 3]]) / 2
@@ -155,7 +156,7 @@ def test_the_interrupt_is_high_while_a_reply_is_complete_or_fills_its_queue():
 
 def test_a_refused_access_moves_no_word():
     async def program(cpu):
-        assert await cpu.read(RECEIVE) == await cpu.read(SEND) == (SLVERR, 0)
+        assert await cpu.read(RECEIVE) == (SLVERR, 0)
         assert await cpu.write(SEND_LAST, 1, strobes=7) == await cpu.write(RECEIVE, 1) == SLVERR
         taken = 0
         while (await cpu.poll())[0]:
@@ -163,6 +164,30 @@ def test_a_refused_access_moves_no_word():
             taken += 1
         assert await cpu.write(SEND, 999) == await cpu.write(SEND_LAST, 999) == SLVERR
         assert await cpu.exchange([[taken]], np.random.default_rng(0)) == [[*range(taken + 1)]]
+
+    simulate(32, program)
+
+
+def test_the_neighbours_of_a_queue_bear_a_wide_bus():
+    """Firmware of 0.14.0 polls 0x4C for room, so it waits for ever."""
+
+    async def program(cpu):
+        assert await cpu.write(SEND_LAST, 7) == await cpu.write(SEND, 9, strobes=0) == OKAY
+        await cpu.settle()
+        assert [await cpu.read(address) for address in (SEND, SEND_LAST, 0x4C)] == [(OKAY, 0)] * 3
+        assert await cpu.poll() == (DEPTH, 1, 1)
+
+    simulate(32, program)
+
+
+def test_a_packet_is_unfinished_from_its_first_word_to_the_last_of_its_reply():
+    async def program(cpu):
+        counts = []
+        for address in SEND, SEND_LAST, SEND_LAST, RECEIVE, RECEIVE, RECEIVE:
+            await (cpu.read(address) if address == RECEIVE else cpu.write(address, 1))
+            counts.append((await cpu.read(UNFINISHED))[1])
+            await cpu.settle()
+        assert counts == [1, 1, 2, 2, 1, 0]
 
     simulate(32, program)
 

@@ -13,6 +13,7 @@ from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import TENSOR, Command
+from tmesh.core.isa.packets import Status
 from tmesh.core.tensor.commands import Pass
 from tmesh_hw.export import Packets
 from tmesh_hw.ip.design import FILES, Design
@@ -124,6 +125,62 @@ def test_the_header_packs_like_the_host_and_the_sheet_has_each_command(name, tmp
     words = build_packet(CONFIGS[name], Command.STEP, record, 1, 200)
     words[0, 0] |= 0x1234 << 16
     assert run(tmp_path, "./a.out") == words.tobytes().hex()
+
+
+#: Calls of the header with a value at its limit or beyond, and the status that they must get.
+LIMITS = {
+    "SOLVE, e_argument(1, 2, 0), Q(131071, -131072, 0, 0)": Status.OK,
+    "SOLVE, e_argument(1, 2, 0), Q(0, 0, 0, 131072)": Status.BAD_LENGTH,
+    "PUT_STATES, e_argument(1, 0, 0), Q(-131073, 0, 0, 0)": Status.BAD_LENGTH,
+    "PUT_OPERATORS, e_argument(1, 0, 0), Q(0, INT32_MIN, 0, 0)": Status.BAD_LENGTH,
+    "PUT_LINKS, e_argument(1, 0, 0), Q(1 << 18, 0, 0, 0)": Status.BAD_LENGTH,
+    "PUT_THRESHOLDS, e_argument(1, 0, 0), Q(262143, 262143, -1, 1 << 30)": Status.OK,
+    "PUT_THRESHOLDS, e_argument(1, 0, 0), Q(0, -1, 0, 0)": Status.BAD_LENGTH,
+    "SWEEP_OPERATORS, e_argument(1, 0, 0), Q(0, -1, -1, -1)": Status.OK,
+    "SWEEP_OPERATORS, e_argument(1, 0, 0), Q(1 << 18, 0, 0, 0)": Status.BAD_LENGTH,
+    "GET_STATES, e_argument(256, 0, 1792), 0, 0": Status.OK,
+    "GET_STATES, e_argument(1, 0, 65536), 0, 0": Status.BAD_ADDRESS,
+    "GET_STATES, e_argument(1, 256, 0), 0, 0": Status.BAD_ADDRESS,
+    "SOLVE_STATES, e_argument(1025, 0, 0), 0, 0": Status.BAD_ADDRESS,
+    "GET_STATES, e_argument(0, 0, 0), 0, 0": Status.BAD_ADDRESS,
+}
+
+
+def test_the_header_lets_no_value_wrap(tmp_path):
+    config = CONFIGS["ulx3s-25f-tensor"]
+    (tmp_path / "e.h").write_text(FILES["h"](Design("e", "", "", [], 1e8, config=config)), "utf-8")
+    calls = "".join(f"show(E_{call});" for call in LIMITS)
+    (tmp_path / "main.c").write_text(f"""
+        #include <stdio.h>
+        #include "e.h"
+        #define Q(...) (int32_t[]){{__VA_ARGS__}}, 1
+        void show(uint8_t command, uint32_t argument, int32_t *numbers, uint32_t quads) {{
+          uint8_t packet[64];
+          uint32_t size = e_pack(packet, command, 0, argument, numbers, quads);
+          for (uint32_t n = 0; n < size; n++) printf("%02x", packet[n]);
+          puts("");
+        }}
+        int main(void) {{
+          int32_t x[4];
+          e_split_threshold(x, (uint64_t)1 << 36);
+          {calls}
+          show(E_PUT_THRESHOLDS, e_argument(1, 0, 0), x, 1);
+        }}""")
+    run(tmp_path, "gcc", "-std=c99", "-Wall", "-Werror", "main.c")
+    engine, lines = EngineModel(config), run(tmp_path, "./a.out").split()
+    sent = (np.frombuffer(bytes.fromhex(line), np.uint32)[:, None] for line in lines)
+    assert [engine.execute(packet)[0, 0] for packet in sent] == [*LIMITS.values(), Status.OK]
+    assert engine.tensor.memories["thresholds"][0].tolist() == [-1, -1, 0, 0]
+
+
+@pytest.mark.parametrize(("states", "axes"), [(4, 1), (8, 1), (128, 3), (2048, 5), (4096, 6)])
+def test_a_tile_is_refused_unless_its_rows_lie_in_the_memory(states, axes):
+    config = dataclasses.replace(CONFIGS["ulx3s-25f-tensor"], tensor_states=states)
+    runs = (np.array([[Pass.TRANSPOSE, 0, axis, 0, 0, 0, 0, 0]]) for axis in range(9))
+    replies = (EngineModel(config).execute(build_packet(config, Command.TILES, x)) for x in runs)
+    assert [reply[0, 0] for reply in replies] == [Status.OK] * axes + [Status.BAD_ADDRESS] * (
+        9 - axes
+    )
 
 
 def test_an_engines_summary_has_only_the_sizes_of_its_own_units():

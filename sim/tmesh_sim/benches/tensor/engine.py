@@ -87,4 +87,4 @@ async def replies_equal_the_model(dut: Any) -> None:
     assert registers["commands"] == registers["replies"] == len(packets) // 4
     assert registers["pending"] == registers["control"] == 0
     assert sum(registers[f"build{n}"] << 32 * n for n in range(4)) == DIGEST
-    assert (await bus.read(0x1C, 4)).resp.name == "SLVERR"  # no register has this address
+    assert (await bus.write(0x1C, bytes(4))).resp.name == "SLVERR"  # no register has this address

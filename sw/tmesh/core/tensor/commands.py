@@ -180,7 +180,8 @@ def list_link_limits(config: CoreConfig) -> tuple[int, ...]:
 def list_run_limits(config: CoreConfig) -> dict[str, int]:
     """Return the exclusive limit of each field of a `TileRun`."""
     limits = dict.fromkeys(TileRun._fields, config.tensor_states)
-    return limits | {"kind": 2 * ALTERNATE, "operator": config.tensor_operators, "axis": 8}
+    axes = (config.tensor_states.bit_length() - 1) // 2  # each takes two bits of an address
+    return limits | {"kind": 2 * ALTERNATE, "operator": config.tensor_operators, "axis": axes}
 
 
 def build_argument(records: int, options: int = 0, address: int = 0) -> int:

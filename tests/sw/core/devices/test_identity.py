@@ -48,6 +48,11 @@ def test_an_engine_of_another_size_tells_its_memories():
     assert client.config == tiny
 
 
+def test_an_engine_tells_its_clock():
+    named = CONFIGS["ulx3s-25f-tensor"]
+    assert connect(named, dataclasses.replace(named, clock_hz=96e6)).recognise().clock_hz == 96e6
+
+
 @pytest.mark.parametrize("is_named", [False, True])
 @pytest.mark.parametrize("bitstream", RETIRED_IDENTITIES)
 def test_a_retired_bitstream_is_refused_with_its_remedy(bitstream, is_named):

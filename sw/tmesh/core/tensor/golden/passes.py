@@ -20,7 +20,7 @@ def list_rows(run: TileRun) -> IntArray:
 
 def run_tiles(states: IntArray, operators: IntArray, run: TileRun) -> tuple[bool, bool]:
     """Execute a `run` on `states` (n, 4). Tell whether any tile saturated, and any vanished."""
-    rows = list_rows(run) % len(states)
+    rows = list_rows(run)
     tiles = states[rows]
     u = operators[run.operator]
     match Pass(run.kind % (1 << PASS_BITS)):
