@@ -1,9 +1,9 @@
 """Checks of constructor parameters, with the bad value in the message."""
 
-import operator
 from collections.abc import Iterable
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 
@@ -14,14 +14,12 @@ def check_fraction(f: int, slack: int = 0) -> int:
     if their range is less than the `slack` with which the block clips them.
     """
     least = max(2, slack.bit_length() - 2)
-    if not least <= operator.index(f) <= MULTIPLIER_WIDTH - 2:
-        raise InvalidInput(f"f must be from {least} to {MULTIPLIER_WIDTH - 2}, not {f!r}")
-    return f
+    return checks.integer("f", f, least, MULTIPLIER_WIDTH - 2)
 
 
 def check_choice(name: str, value: int, choices: Iterable[int]) -> int:
     """Return `value`, or raise `InvalidInput` about parameter `name` if it is not in `choices`."""
     allowed = tuple(choices)
-    if operator.index(value) not in allowed:
+    if checks.integer(name, value) not in allowed:
         raise InvalidInput(f"{name} must be one of {allowed}, not {value!r}")
     return value

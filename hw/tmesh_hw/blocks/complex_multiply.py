@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH, IntArray
 from tmesh.core.tensor.golden import algebra
-from tmesh_hw.blocks.checks import check_choice
+from tmesh.support import checks
 from tmesh_hw.numbers import Complex
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
@@ -33,7 +33,7 @@ class ComplexMultiply(wiring.Component):
     latency, interval = MULTIPLY_LATENCY + 1, 1
 
     def __init__(self, *, width: int) -> None:
-        self.width = check_choice("width", width, range(2, MULTIPLIER_WIDTH + 1))
+        self.width = checks.integer("width", width, 2, MULTIPLIER_WIDTH)
         operand, product = Complex(width), Complex(2 * width + 1)
         super().__init__(
             {

@@ -10,6 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import cordic
 from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat, WideCordicFormat
+from tmesh.support import checks
 from tmesh_hw.vendor import vendor_of
 
 
@@ -58,7 +59,7 @@ class Cordic(wiring.Component):
 
     def __init__(self, *, f: int, iterative: bool = False) -> None:
         self.format = self._FORMAT(f)
-        self.iterative = iterative
+        self.iterative = checks.flag("iterative", iterative)
         self._words = {"x": signed(self.format.width), "y": signed(self.format.width)}
         self._words["z"] = signed(self.format.angle + 1)
         super().__init__(

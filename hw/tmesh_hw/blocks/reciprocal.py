@@ -1,7 +1,6 @@
 """Reciprocal of a normalised number by restoring division."""
 
 import itertools
-import operator
 from typing import Any
 
 from amaranth import Cat, Module, Mux, Signal, unsigned
@@ -11,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import normalise
-from tmesh.support.errors import InvalidInput
+from tmesh.support import checks
 from tmesh_hw.blocks.checks import check_fraction
 
 
@@ -65,7 +64,7 @@ class Reciprocal(wiring.Component):
     Parameters
     ----------
     f: fraction bits of the datapath's Q(2, f).
-    interval: cycles between transactions, at least 3; large values give one iterative stage.
+    interval: cycles between transactions, 3 to 128; large values give one iterative stage.
     carry: shape of data forwarded with the result.
 
     Members
@@ -76,8 +75,7 @@ class Reciprocal(wiring.Component):
 
     def __init__(self, *, f: int, interval: int, carry: ShapeLike = 0) -> None:
         self.f = check_fraction(f)
-        if operator.index(interval) < 3:
-            raise InvalidInput(f"interval must be at least 3, not {interval!r}")
+        checks.integer("interval", interval, 3, 128)
         self._carry = carry
         per_stage, bits = interval - 2, f + 3
         self._stages = [min(per_stage, bits - done) for done in range(0, bits, per_stage)]

@@ -9,7 +9,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
-from tmesh.support.errors import InvalidInput
+from tmesh.support import checks
 
 
 class SquareRoot(wiring.Component):
@@ -28,9 +28,7 @@ class SquareRoot(wiring.Component):
     """
 
     def __init__(self, *, width: int) -> None:
-        if not 1 <= width <= 26:
-            raise InvalidInput(f"width must be from 1 to 26, not {width!r}")
-        self.width = width
+        self.width = checks.integer("width", width, 1, 26)
         operand = data.StructLayout({"n": unsigned(2 * width)})
         result = data.StructLayout({"root": unsigned(width)})
         super().__init__({"i": In(stream.Signature(operand)), "o": Out(stream.Signature(result))})
