@@ -1,4 +1,4 @@
-"""MUSIC finds two sources with eight antennas, on the Verilated eigensolver (Schmidt 1986).
+"""MUSIC finds a weak source beside a jammer, on the Verilated 8×8 eigensolver (Schmidt 1986).
 
 The covariance's eigenvectors of the six least eigenvalues span the noise. A source lies where the
 array's response is orthogonal to them.
@@ -8,21 +8,33 @@ import numpy as np
 from matplotlib.figure import Figure
 from scipy.signal import find_peaks
 
+from tmesh.core.tensor.golden.bounds import PARALLEL_JACOBI_RANGE
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import simulation_verilog
 from tmesh_sim.harness import VerilatedCore
 from tmesh_sim.payload_rows import ports
 
 ANTENNAS = 8
-FRACTION = 16
-SOURCES = np.array([-12.0, -4.0])  # degrees; closer than the array's beam is wide
+SOURCES = np.array([-20.0, 15.0])  # degrees: the weak source, and the jammer
+JAMMER_DB = 40  # its power over the weak source's
 SNAPSHOTS = 200
-NOISE = 0.1  # of a source's amplitude
+NOISE = 0.1  # of the weak source's amplitude
+
+# Take the shortest format with enough range; see "Dynamic range" in docs/measured-core.md.
+NEEDED_DB = JAMMER_DB + 10  # at the end of the range, a direction errs by up to 1°
+FRACTION = min(f for f, decibels in PARALLEL_JACOBI_RANGE.items() if decibels >= NEEDED_DB)
+MIN_GAP = 8  # in LSB, from the noise's eigenvalues to the weak source's
 
 
 def steer(degrees):
     """Return the response of a line of antennas, half a wavelength apart, to each direction."""
     return np.exp(1j * np.pi * np.outer(np.arange(ANTENNAS), np.sin(np.radians(degrees))))
+
+
+def check_gap(values):
+    """Refuse eigenvalues whose weak source the rounding has buried, since no flag marks that."""
+    gap = (values[-len(SOURCES)] - values[-len(SOURCES) - 1]) * 2**FRACTION
+    assert gap >= MIN_GAP, f"a gap of {gap:.1f} LSB is too small: take more fraction bits"
 
 
 def solve_on_block(x):
@@ -32,18 +44,20 @@ def solve_on_block(x):
     for i, j in zip(*np.triu_indices(ANTENNAS), strict=True):
         numbers += [scaled[i, j].real, scaled[i, j].imag] if i < j else [scaled[i, i].real]
     words = np.rint(np.array(numbers) * 2**FRACTION).astype(np.int64)
-    solver = block(f"parallel-jacobi n={ANTENNAS}")  # tensor-jacobi has the same words
+    solver = block(f"parallel-jacobi n={ANTENNAS} f={FRACTION}")
     with VerilatedCore(ports(solver), simulation_verilog(solver)) as core:
         replies, cycles = core.run(words[:, None], answers=ANTENNAS + 2 * ANTENNAS**2 + 1)
     *result, flags = replies[:, 0]
     assert not flags, "saturated or unconverged"
+    values, parts = np.split(np.array(result) / 2**solver.form.result_fraction, [ANTENNAS])
+    check_gap(values)
     print(f"the block took {cycles:,} cycles")
-    parts = np.reshape(result[ANTENNAS:], (ANTENNAS, ANTENNAS, 2)) / 2 ** (FRACTION + 6)
-    return parts @ [1, 1j]
+    return parts.reshape(ANTENNAS, ANTENNAS, 2) @ [1, 1j]
 
 
 rng = np.random.default_rng(0)
 signals = rng.normal(size=(len(SOURCES), SNAPSHOTS, 2)) @ [1, 1j]
+signals[1] *= 10 ** (JAMMER_DB / 20)
 noise = rng.normal(scale=NOISE, size=(ANTENNAS, SNAPSHOTS, 2)) @ [1, 1j]
 received = steer(SOURCES) @ signals + noise
 covariance = received @ received.conj().T / SNAPSHOTS

@@ -37,7 +37,7 @@ def count_steps(solver: WordSolver, operand: IntArray) -> int | None:
     if not isinstance(solver, ParallelJacobiBlock):
         return None
     (x,) = solver.unpack_operands(operand[None])
-    return int(parallel_jacobi.solve_with_steps(x, vectors=False)[1])
+    return int(parallel_jacobi.solve_with_steps(x, solver.form.f, vectors=False)[1])
 
 
 def draw_operands(rng: np.random.Generator, count: int, n: int, f: int) -> IntArray:

@@ -45,6 +45,7 @@ def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
 #: The sizes, formats and beats of the eigensolvers that CI checks.
 SIZED_IN_CI = (
     ("tensor_jacobi3", 8, 2),
+    ("tensor_jacobi3", 24, 1),
     ("tensor_jacobi5", 20, 1),
     ("tensor_jacobi8", 14, 1),
     ("parallel_jacobi2", 16, 1),

@@ -43,7 +43,7 @@ def list_formats(block: Any) -> dict[str, int | str]:
         case "TensorJacobiBlock":
             return {"x": FRACTION, "*": FRACTION + EXTRA_BITS}
         case "SizedJacobiBlock" | "ParallelJacobiBlock":
-            return {"x": block.form.f, "*": block.form.f + EXTRA_BITS}
+            return {"x": block.form.f, "*": block.form.result_fraction}
         case "Cordic":
             return {"*": block.format.fraction, "z": block.format.angle}
         case "Normalise":

@@ -7,9 +7,8 @@ from amaranth import Cat, Module, Signal
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import bounds, parallel_jacobi
 from tmesh.core.tensor.golden.jacobi import Spectrum
-from tmesh.core.tensor.golden.parallel_jacobi import FRACTION, STEPS
+from tmesh.core.tensor.golden.parallel_jacobi import STEPS, count_fine_bits
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
-from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import Queue
 from tmesh_hw.eigen.parallel.lane import ParallelLane
 from tmesh_hw.eigen.parallel.schedule import StepSchedule
@@ -32,31 +31,31 @@ def count_cycles(form: JacobiForm, steps: int, gaps: int = 0) -> Pace:
 
 
 class ParallelJacobiBlock(WordSolver):
-    """Diagonalises one Hermitian n×n matrix at a time on 48 multipliers, until it has converged.
+    """Diagonalises one Hermitian n×n matrix at a time with 48 products a cycle, until it converges.
 
     Parameters
     ----------
-    n: the size, 2 to 8. f: the input's fraction bits, which must be 16.
+    n: the size, 2 to 8. f: the input's fraction bits, 16 to 20.
     vectors: whether results have eigenvectors.
     """
 
     family = "parallel-jacobi"
     capacity = BlockStore.SLOTS
 
-    def __init__(self, *, n: int = 4, f: int = FRACTION, vectors: bool = True) -> None:
-        if f != FRACTION:
-            raise InvalidInput(f"f must be {FRACTION}, not {f!r}; tensor-jacobi has other formats")
+    def __init__(self, *, n: int = 4, f: int = 16, vectors: bool = True) -> None:
+        count_fine_bits(f)  # `JacobiForm` would name the wider range of `tensor-jacobi`
         form = JacobiForm(n, f, vectors)
         self.schedule = StepSchedule(form)
         self._store = BlockStore(self.schedule)
         self.interval, self.latency = count_cycles(form, max(STEPS[n]))
         self.limits = bounds.PARALLEL_JACOBI[n]
         self.typical_errors = bounds.TYPICAL_PARALLEL_JACOBI[n]
+        self.dynamic_range = bounds.PARALLEL_JACOBI_RANGE[f]
         super().__init__(form, SortedReader(store=self._store.layout, lanes=1))
 
     def solve_matrices(self, x: IntArray) -> Spectrum:
         """Run `parallel_jacobi.eigh` on the matrices `x` (m, n, n, 2)."""
-        return parallel_jacobi.eigh(x, vectors=self.form.vectors)
+        return parallel_jacobi.eigh(x, self.form.f, vectors=self.form.vectors)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

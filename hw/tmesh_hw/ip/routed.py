@@ -34,8 +34,9 @@ ports.
 |--:|--:|--:|--:|--:|
 | {lut:,} | {ff:,} | {dsp} | {bram} | {mhz} |
 
-`tmesh measure area --routed` measures them on an ECP5 LFE5U-85F of speed grade 8, with Yosys and \
-one seed of nextpnr. Portable Verilog takes `synth_ecp5 -nowidelut`. The block is alone on the \
+`tmesh measure area --routed` measured them with T-MESH {release}, on an ECP5 LFE5U-85F of speed \
+grade 8, with Yosys and one seed of nextpnr. \
+Portable Verilog takes `synth_ecp5 -nowidelut`. The block is alone on the \
 chip, and the paths to its ports are not timed. Set the period in the `.sdc` file to your own \
 clock's.
 
@@ -48,6 +49,7 @@ FLOORPLANNED = (
     "tensor-jacobi n=8 lanes=4",
     "parallel-jacobi n=4",
     "parallel-jacobi n=8",
+    "parallel-jacobi n=8 f=20",
 )
 
 _FLOORPLAN = (

@@ -38,7 +38,7 @@ class SizedJacobiBlock(WordSolver):
 
     Parameters
     ----------
-    n: the size, 2 to 8. f: the input's fraction bits, 8 to 20.
+    n: the size, 2 to 8. f: the input's fraction bits, 8 to 24.
     vectors: whether results have eigenvectors.
     lanes: 1, 2, 4 or 8. They take the matrices in turn.
     """
@@ -53,6 +53,7 @@ class SizedJacobiBlock(WordSolver):
         self.capacity = lanes * self._microcode.slots
         self.limits = bounds.SIZED_JACOBI[n]
         self.typical_errors = bounds.TYPICAL_SIZED_JACOBI[n]
+        self.dynamic_range = bounds.SIZED_JACOBI_RANGE[f]
         super().__init__(form, SortedReader(store=self._microcode.store, lanes=lanes))
 
     def solve_matrices(self, x: IntArray) -> Spectrum:

@@ -4,7 +4,7 @@ import dataclasses
 from typing import Any
 
 from tmesh.core.tensor.golden.parallel_jacobi import STEPS
-from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, JacobiForm
+from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.tops import AxiStreamTop
 from tmesh_hw.export.word_packets import WordPackets, count_backlog, count_lag
@@ -66,9 +66,16 @@ def _describe_sized(block: WordSolver) -> dict[str, str]:
 
 def _describe_parallel(block: parallel_jacobi.ParallelJacobiBlock) -> dict[str, str]:
     fewest, most = STEPS[block.form.n]
+    needs = "48 multipliers of 18 bits, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits"
+    if block.schedule.shapes.fine_bits:
+        factor = block.schedule.shapes.number.width - block.schedule.shapes.dropped_bits
+        needs = (
+            f"48 multipliers of {factor} × 18 bits, and a ROM of 4,096 × 53 bits. Each product "
+            "takes one DSP48, or two multipliers of an ECP5, so only an 85F has enough"
+        )
     return {
         "method": f"It takes {fewest} to {most} steps, and stops once the matrix has converged. It "
-        "needs 48 multipliers of 18 bits, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits.",
+        f"needs {needs}.",
         "phase": "Unlike in `tensor-jacobi`, its component 0 may be complex.",
         "range": "If a number inside reaches ±2, the result is zero and `saturated`. That can "
         "happen if an eigenvalue lies within its error of ±2.",
@@ -98,8 +105,8 @@ def list_sheet_values(block: WordSolver, beat: int) -> dict[str, Any]:
         "f": form.f,
         "words": form.n**2,
         "one": 1 << form.f,
-        "fraction": form.f + EXTRA_BITS,
-        "result_one": 1 << form.f + EXTRA_BITS,
+        "fraction": form.result_fraction,
+        "result_one": 1 << form.result_fraction,
         "vectors_layout": layout,
         "bounds": limits,
         "typical": block.typical_errors,

@@ -37,7 +37,8 @@ class WordSolver(wiring.Component, abc.ABC):
     --------
     The bits are those of `solve_matrices`. A result without a flag keeps the `limits`, in LSB: of
     an eigenvalue's error, of ‖Xv − λv‖₂, and of the entries of V†V − I. Nearly all results also
-    stay below the `typical_errors`.
+    stay below the `typical_errors`. `dynamic_range` is the ratio, in dB, of the largest eigenvalue
+    to the least one whose eigenvector is still of use.
     """
 
     #: The name that `tmesh verilog` takes.
@@ -49,6 +50,7 @@ class WordSolver(wiring.Component, abc.ABC):
     capacity: int
     limits: tuple[float, float, float]
     typical_errors: tuple[float, float, float]
+    dynamic_range: int
 
     def __init__(self, form: JacobiForm, reader: SortedReader) -> None:
         self.form = form

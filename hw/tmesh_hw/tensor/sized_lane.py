@@ -97,7 +97,8 @@ class SizedLane(LaneDatapath):
 
     def __init__(self, microcode: SizedMicrocode) -> None:
         self._slots, form = microcode.slots, microcode.form
-        self._place, self._guard_bits = microcode.store.place, form.guard_bits
+        self._place = microcode.store.place
+        self._form = form
         entry = struct(index=range(form.n**2), slot=range(self._slots), number=form.f + 2)
         ports = {
             "i": In(pulses(entry)),
@@ -139,7 +140,7 @@ class SizedLane(LaneDatapath):
         # The microcode's own field is only as wide as its largest place.
         place = Signal(self._place)
         flagged = Cat(
-            word[self._guard_bits : -1],
+            word[self._form.cut_bits : -1],
             is_saturated(word, self._microcode.format),
             self._judge_norm(m, control.row, word),
         )
@@ -159,5 +160,5 @@ class SizedLane(LaneDatapath):
         """Return the flag `unconverged`, from the off-diagonal norm that precedes each result."""
         if "norm" not in row.shape().members:  # one rotation solves a 2×2 matrix
             return C(0)
-        excess = word[CONVERGED_BITS + self._guard_bits : -1]
+        excess = word[CONVERGED_BITS + self._form.guard_bits : -1]
         return hold(m, word[-1] | (excess.any() & ~excess.all()), row.norm)

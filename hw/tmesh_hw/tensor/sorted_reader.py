@@ -7,7 +7,7 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, JacobiForm
+from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 
@@ -45,7 +45,7 @@ class ResultStore:
     @property
     def word(self) -> data.StructLayout:
         """The layout of a number, which has four integer bits, and of its flags."""
-        return struct(number=4 + self.form.f + EXTRA_BITS, saturated=1, unconverged=1)
+        return struct(number=4 + self.form.result_fraction, saturated=1, unconverged=1)
 
 
 class SortedReader(wiring.Component):

@@ -29,6 +29,7 @@ LIMITS = {
     ),
     "drift if it is fed back": ("tensor-mac",),
     "Scaling the input(?s:.*)phase is arbitrary": ("tensor-jacobi", "parallel-jacobi"),
+    r"dynamic range is about \d+ dB": ("tensor-jacobi", "parallel-jacobi"),
     "does not clear the memories": ("gossip", "relax"),
 }
 

@@ -33,13 +33,15 @@ PAGE = (ROOT / "docs/measured-core.md").read_text("utf-8")
         (["tensor-jacobi n=9"], "n must be from 2 to 8, not 9"),
         (["tensor-jacobi n=8.5"], "n must be an integer, not 8.5"),
         (["tensor-jacobi n=null"], "n must be an integer, not None"),
-        (["tensor-jacobi f=7"], "f must be from 8 to 20, not 7"),
-        (["tensor-jacobi n=3 f=21"], "f must be from 8 to 20, not 21"),
+        (["tensor-jacobi f=7"], "f must be from 8 to 24, not 7"),
+        (["tensor-jacobi n=3 f=25"], "f must be from 8 to 24, not 25"),
         (["tensor-jacobi n=3 lanes=3"], "lanes must be 1, 2, 4 or 8, not 3"),
         (["tensor-jacobi vectors=1"], "vectors must be True or False, not 1"),
         (["tensor-jacobi size=8"], "'size' is no parameter; it has lanes, n, f, vectors"),
         (["parallel-jacobi n=9"], "n must be from 2 to 8, not 9"),
-        (["parallel-jacobi f=14"], "f must be 16, not 14; tensor-jacobi has other formats"),
+        (["parallel-jacobi f=14"], "f must be from 16 to 20, not 14"),
+        (["parallel-jacobi f=21"], "f must be from 16 to 20, not 21"),
+        (["square-root width=4", "--name=" + "a" * 101], "name must have at most 100 characters"),
         (["parallel-jacobi lanes=2"], "'lanes' is no parameter; it has n, f, vectors"),
         (["tensor-jacobi n=2", "--beat=48"], "beat must be 0 or one of"),
         (
@@ -61,7 +63,14 @@ def test_lanes_alone_keep_the_engines_solver():
 
 
 @pytest.mark.parametrize(
-    "text", ["tensor-jacobi n=3 f=8", "tensor-jacobi n=5 f=20 vectors=false", "parallel-jacobi n=7"]
+    "text",
+    [
+        "tensor-jacobi n=3 f=8",
+        "tensor-jacobi n=5 f=20 vectors=false",
+        "tensor-jacobi n=3 f=24",
+        "parallel-jacobi n=7",
+        "parallel-jacobi n=4 f=20",
+    ],
 )
 def test_the_sheets_program_packs_a_matrix_and_judges_its_result(text):
     solver = block(text)
@@ -108,6 +117,7 @@ def test_a_solver_has_the_ports_of_a_dma_and_passes_its_own_testbench(text, tmp_
         ("tensor-step interval=16", "MULT18X18D"),
         ("tensor-jacobi n=2 f=8", "DP16KD"),
         ("parallel-jacobi n=3", "DP16KD"),
+        ("parallel-jacobi n=2 f=20", "MULT18X18D"),
     ],
 )
 def test_an_export_for_the_ecp5_has_its_cells_and_the_same_bits(text, cell, tmp_path):
@@ -185,7 +195,7 @@ def list_routed_rows():
             steps = max(STEPS[solver.form.n]) if family == "parallel-jacobi" else None
             latency = count_port_cycles(solver.form, solver.lanes, steps=steps).latency
             cells = "{lut:,} | {dsp} | {bram} | {mhz}".format(**row)
-            circuit = f"`{family}`, complex Q(2,16), ECP5"
+            circuit = f"`{family}`, complex Q(2,{solver.form.f}), ECP5"
             yield f"| `{form}` | {circuit} | {cells} | {latency / row['mhz']:.1f} |"
 
 

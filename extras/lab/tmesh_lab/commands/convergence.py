@@ -11,7 +11,7 @@ from tmesh.support import checks
 def convergence(
     n: Annotated[int, typer.Option(help="Size of the n×n matrices: 2 or 4.")] = 4,
     f: Annotated[
-        int, typer.Option(min=4, max=20, help="Fraction bits; more than 16 only with --sizes.")
+        int, typer.Option(min=4, max=24, help="Fraction bits; more than 16 only with --sizes.")
     ] = 16,
     cases: Annotated[
         int, typer.Option(min=1, help="Random matrices for each pattern of eigenvalues.")

@@ -8,7 +8,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.golden import bounds, parallel_jacobi, sized_jacobi
 from tmesh.core.tensor.golden.jacobi import Spectrum
 from tmesh.core.tensor.golden.reference import dagger
-from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, SIZES, JacobiForm
+from tmesh.core.tensor.golden.sized_jacobi import SIZES, JacobiForm
 from tmesh_lab.experiments.convergence import COPIES, perturbed
 from tmesh_lab.experiments.slow_matrices import search_slow
 from tmesh_sim.operands import draw_structured, hermitian, spectra
@@ -33,10 +33,11 @@ def judge_spectrum(x: IntArray, f: int, spectrum: Spectrum) -> FloatArray:
     Q(2, f). The oracle is `numpy.linalg.eigvalsh`.
     """
     exact = x @ np.array([1, 1j])
-    values = spectrum.values / 2**EXTRA_BITS
+    lsb = 2 ** (JacobiForm(x.shape[1], f, vectors=True).result_fraction - f)
+    values = spectrum.values / lsb
     errors = [abs(values - np.linalg.eigvalsh(exact)).max(axis=1)]
     if spectrum.vectors is not None:
-        fine = spectrum.vectors @ np.array([1, 1j]) / 2**EXTRA_BITS
+        fine = spectrum.vectors @ np.array([1, 1j]) / lsb
         v = np.stack([fine, np.round(fine)]) / 2**f
         errors.append(np.linalg.norm(exact @ v - v * values[:, None], axis=-2).max(axis=(0, 2)))
         errors.append(abs(dagger(v) @ v - np.eye(x.shape[1])).max(axis=(0, 2, 3)) * 2**f)
@@ -65,7 +66,7 @@ def _score_matrices(x: IntArray, f: int, is_parallel: bool) -> FloatArray:
     form = JacobiForm(x.shape[1], f, vectors=True)
     scores = np.zeros((5, len(x)))
     if is_parallel:
-        spectrum, scores[3] = parallel_jacobi.solve_with_steps(x, vectors=True)
+        spectrum, scores[3] = parallel_jacobi.solve_with_steps(x, f, vectors=True)
         results = [spectrum]
     else:
         scores[3] = form.steps
@@ -128,8 +129,8 @@ def search_errors(n: int, f: int, cases: int, generations: int, seed: int) -> li
 def report(f: int, cases: int, generations: int, seed: int) -> list[dict[str, Any]]:
     """Print a table of each solver's largest errors, and one of its flags and steps.
 
-    Returns a row for each size of `tensor-jacobi`. In Q(2,16), its key ``parallel`` has the figures
-    of `parallel-jacobi`.
+    Returns a row for each size of `tensor-jacobi`. Its key ``parallel`` has the figures of
+    `parallel-jacobi`, if that has the format.
     """
     JacobiForm(SIZES[0], f, vectors=True)
     print(f"| solver, Q(2,{f}) | " + " | ".join(f"{name} | its bound" for name in ERRORS) + " |")
@@ -145,7 +146,7 @@ def report(f: int, cases: int, generations: int, seed: int) -> list[dict[str, An
         return row
 
     rows = [{"n": n, "f": f, **search("tensor", n, bounds.SIZED_JACOBI[n])} for n in SIZES]
-    if f == parallel_jacobi.FRACTION:
+    if f in parallel_jacobi.FRACTIONS:
         for row in rows:
             row["parallel"] = search("parallel", row["n"], bounds.PARALLEL_JACOBI[row["n"]])
     print(

@@ -2,6 +2,7 @@
 
 import json
 import tempfile
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,7 @@ FORMS = (
     ("tensor-jacobi n=8 lanes=4", "portable"),
     ("parallel-jacobi n=4", "ecp5"),
     ("parallel-jacobi n=8", "ecp5"),
+    ("parallel-jacobi n=8 f=20", "ecp5"),
 )
 
 #: abc9 can crash Yosys on instantiated multipliers, so such an export takes the engine's steps.
@@ -64,7 +66,8 @@ def route_folder(folder: Path, name: str, vendor: str) -> dict[str, Any]:
     run_tool(_NEXTPNR.split(), folder)
     routed = read_report(folder / "report.json", Ecp5())
     cells = {kind: routed.cells[kind] for kind in ("lut", "ff", "dsp", "bram")}
-    return {"block": name, "vendor": vendor, **cells, "mhz": int(routed.reached)}
+    mhz = int(routed.reached)
+    return {"block": name, "vendor": vendor, **cells, "mhz": mhz, "release": version("tmesh")}
 
 
 def report(only: str = "") -> list[dict[str, Any]]:

@@ -7,15 +7,13 @@ from amaranth import C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import MULTIPLIER_WIDTH, IntArray
 from tmesh.core.tensor.golden import rotation_table as golden
 from tmesh.core.tensor.golden.rotation_table import LOG_BITS, RATIOS, SINE_BITS
 from tmesh_hw.blocks import BlockMemory
-from tmesh_hw.eigen.parallel.formats import BIAS, BLOCK, ROTATION
+from tmesh_hw.eigen.parallel.formats import SolverShapes
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays
-
-_ENTRY = struct(larger=SINE_BITS, smaller=SINE_BITS, versine=ROTATION["h"].width)
 
 #: The cycles of a logarithm, and from the difference of two logarithms to the table's entry.
 _LOGARITHM = 3
@@ -33,19 +31,28 @@ class AngleUnit(wiring.Component):
 
     latency = 1 + _LOGARITHM + 1 + _LOOKUP + 1
 
-    def __init__(self) -> None:
-        super().__init__({"block": In(BLOCK), "rotation": Out(ROTATION)})
+    def __init__(self, shapes: SolverShapes) -> None:
+        self._fine_bits = shapes.fine_bits
+        self._bias = shapes.bias
+        self._entry = struct(
+            larger=SINE_BITS,
+            smaller=SINE_BITS,
+            versine=MULTIPLIER_WIDTH,
+            is_fine=shapes.rotation["is_fine"].width,
+        )
+        super().__init__({"block": In(shapes.block), "rotation": Out(shapes.rotation)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         gap = _delay(m, self.block[1][1][0] - self.block[0][0][0])
-        re, im = (_delay(m, part - BIAS) for part in self.block[0][1])
+        re, im = (_delay(m, part - self._bias) for part in self.block[0][1])
         address, is_steep = _find_address(m, *(_take_log(m, x) for x in (gap, re, im)))
-        words = _list_words()
-        m.submodules.table = table = BlockMemory(width=_ENTRY.size, depth=len(words), table=words)
+        words = self._list_words()
+        table = BlockMemory(width=self._entry.size, depth=len(words), table=words)
+        m.submodules.table = table
         m.d.comb += table.address.eq(_delay(m, address))
 
-        entry = _ENTRY(table.value)
+        entry = self._entry(table.value)
         swaps = _delay(m, is_steep, _LOOKUP)
         for sine, part, magnitude in (
             (self.rotation.s_re, re, Mux(swaps, entry.smaller, entry.larger)),
@@ -55,18 +62,21 @@ class AngleUnit(wiring.Component):
             complement = _delay(m, magnitude ^ negates.replicate(len(sine)))
             m.d.comb += sine.eq(complement + complement[-1])
         m.d.comb += self.rotation.h.eq(_delay(m, entry.versine))
+        if self._fine_bits:
+            m.d.comb += self.rotation.is_fine.eq(_delay(m, entry.is_fine))
         return m
+
+    def _list_words(self) -> list[int]:
+        """Pack the table, with each ratio in the row that its two's complement names."""
+        larger, _, versine = table = golden.build_table(self._fine_bits)
+        is_fine = (larger < 2**SINE_BITS) & (versine < 2**MULTIPLIER_WIDTH) & (self._fine_bits > 0)
+        fields = [*np.where(is_fine, table, table >> self._fine_bits), is_fine]
+        words = np.tensordot([1 << field.offset for _, field in self._entry], fields, 1)
+        return [int(word) for word in np.roll(words, RATIOS[0], axis=0).flat]
 
 
 def _delay(m: Module, value: Value, cycles: int = 1) -> Value:
     return add_delays(m, value, cycles, reset_less=True)[-1]
-
-
-def _list_words() -> list[int]:
-    """Pack the table, with each ratio in the row that its two's complement names."""
-    weights = [1 << field.offset for _, field in _ENTRY]
-    words = np.tensordot(weights, golden.build_table(), 1)
-    return [int(word) for word in np.roll(words, RATIOS[0], axis=0).flat]
 
 
 def _find_address(m: Module, log_gap: Value, log_re: Value, log_im: Value) -> tuple[Value, Value]:

@@ -8,12 +8,12 @@ from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.tensor.golden.parallel_jacobi import CONVERGED_BITS, FRACTION, STEPS
+from tmesh.core.tensor.golden.parallel_jacobi import CONVERGED_BITS, STEPS
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
 from tmesh_hw.eigen.parallel.angles import AngleUnit
-from tmesh_hw.eigen.parallel.formats import BIAS, BLOCK, NUMBER, PLACES, has_overflow, negate_number
+from tmesh_hw.eigen.parallel.formats import PLACES
 from tmesh_hw.eigen.parallel.rotator import BlockRotator
-from tmesh_hw.eigen.parallel.schedule import CHOSEN, ROTATED, StepSchedule
+from tmesh_hw.eigen.parallel.schedule import CHOSEN, StepSchedule
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
@@ -61,14 +61,16 @@ class ParallelLane(wiring.Component):
 
     def __init__(self, schedule: StepSchedule) -> None:
         self._schedule = schedule
+        self._shapes = schedule.shapes
         bits = dict.fromkeys(("is_last", "leaves", "saturated", "unconverged", "emptied"), Out(1))
-        super().__init__({"i": In(pulses(signed(FRACTION + 2))), "block": Out(BLOCK), **bits})
+        number = signed(schedule.form.f + 2)
+        super().__init__({"i": In(pulses(number)), "block": Out(self._shapes.block), **bits})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         vendor = vendor_of(platform)
         schedule = self._schedule
-        m.submodules.rotator = rotator = BlockRotator()
+        m.submodules.rotator = rotator = BlockRotator(self._shapes)
 
         begins = Signal()
         ends = Signal()
@@ -95,16 +97,17 @@ class ParallelLane(wiring.Component):
     def _hold_matrix(self, m: Module, result: Any, stepping: _Phases) -> Blocks:
         """Add a register for each number, which takes the input, and then each step's `result`."""
         schedule = self._schedule
+        shape = self._shapes.number
         loads, number, negated = self._take_numbers(m)
-        mirrored = [[negate_number(entry[1]) for entry in row] for row in result]
+        mirrored = [[self._shapes.negate(entry[1]) for entry in row] for row in result]
 
         def hold_number(i: int, j: int, part: int) -> Value:
             load = loads.get((min(i, j) - schedule.padding, max(i, j) - schedule.padding, part))
             if load is None:  # the padding, or the diagonal's imaginary part
-                return C(BIAS, NUMBER)
-            register = Signal(NUMBER, name=f"x{i}{j}_{('re', 'im')[part]}", reset_less=True)
+                return C(self._shapes.bias, shape)
+            register = Signal(shape, name=f"x{i}{j}_{('re', 'im')[part]}", reset_less=True)
             p, q = sorted([schedule.moves[i], schedule.moves[j]])
-            with m.If(stepping[schedule.matrix_turns[p // 2, q // 2] + ROTATED]):
+            with m.If(stepping[schedule.matrix_turns[p // 2, q // 2] + schedule.rotated]):
                 if part and p != schedule.moves[i]:
                     m.d.sync += register.eq(mirrored[p % 2][q % 2])
                 else:
@@ -112,7 +115,7 @@ class ParallelLane(wiring.Component):
             with m.If(load):
                 m.d.sync += register.eq(negated if part and i > j else number)
                 if part and i > j:
-                    with m.If(has_overflow(negated)):
+                    with m.If(self._shapes.has_overflow(negated)):
                         m.d.sync += self.saturated.eq(1)
             return register
 
@@ -136,9 +139,9 @@ class ParallelLane(wiring.Component):
         position = add_delays(m, index, 1, reset_less=True)[-1]
         loads = Signal(len(entries))
         m.d.sync += loads.eq(Cat(arrived & (position == k) for k in range(len(entries))))
-        biased = Cat(C(BIAS, EXTRA_BITS), self.i.payload).as_signed()
+        biased = Cat(C(self._shapes.bias, EXTRA_BITS), self.i.payload).as_signed()
         _, early, number = add_delays(m, biased, 2, reset_less=True)
-        negated = add_delays(m, negate_number(early), 1, reset_less=True)[-1]
+        negated = add_delays(m, self._shapes.negate(early), 1, reset_less=True)[-1]
         return dict(zip(entries, loads, strict=True)), number, negated
 
     def _steer_rotator(
@@ -147,7 +150,7 @@ class ParallelLane(wiring.Component):
         """Choose each pair's rotation, and give the rotator those of each block."""
         schedule = self._schedule
         pairs = range(schedule.pairs)
-        m.submodules.angles = angles = AngleUnit()
+        m.submodules.angles = angles = AngleUnit(self._shapes)
         pivots = (matrix[pair, pair] for pair in pairs)
         pivot = onehot_mux((choosing[turn] for turn in schedule.pivot_turns), pivots)
         m.d.comb += angles.block.eq(add_delays(m, pivot, 1, reset_less=True)[-1])
@@ -170,7 +173,8 @@ class ParallelLane(wiring.Component):
 
     def _check_results(self, m: Module, rotator: BlockRotator, stepping: _Phases) -> None:
         """Set the flags from the rotated blocks of the matrix."""
-        cycles = {at: turn + ROTATED + 1 for at, turn in self._schedule.matrix_turns.items()}
+        schedule = self._schedule
+        cycles = {at: turn + schedule.rotated + 1 for at, turn in schedule.matrix_turns.items()}
         in_matrix = stepping.mark_cycles(cycles.values())
         off_diagonal = stepping.mark_cycles(cycle for (p, q), cycle in cycles.items() if p != q)
         overflows = [rotator.overflow]
@@ -181,7 +185,7 @@ class ParallelLane(wiring.Component):
             is_large = add_delays(m, excess.any() & ~excess.all(), 1, reset_less=True)[-1]
             remainders.append(is_large & (in_matrix if i < j else off_diagonal))
             if part:
-                wraps = has_overflow(negate_number(number))
+                wraps = self._shapes.has_overflow(self._shapes.negate(number))
                 overflows.append(add_delays(m, wraps, 1, reset_less=True)[-1])
         with m.If(delay_pulse(m, Cat(remainders).any(), 1)[-1]):
             m.d.sync += self.unconverged.eq(1)
@@ -198,7 +202,7 @@ class ParallelLane(wiring.Component):
         steps = Signal(range(most + 1))
         is_first = Signal()
         may_end = Signal()
-        with m.If(stepping[ROTATED]):
+        with m.If(stepping[self._schedule.rotated]):
             m.d.sync += steps.eq(steps + 1)
         with m.If(stepping[self._schedule.period - 2]):
             m.d.sync += [
@@ -219,17 +223,18 @@ class ParallelLane(wiring.Component):
         the line's last three taps suffice to permute them.
         """
         schedule = self._schedule
-        waited = vendor.long_delay(m, result, schedule.period - ROTATED - 2)
-        taps = add_delays(m, BLOCK(waited), 2, reset_less=True)
+        shape = self._shapes.number
+        waited = vendor.long_delay(m, result, schedule.period - schedule.rotated - 2)
+        taps = add_delays(m, self._shapes.block(waited), 2, reset_less=True)
         cycles = {block: turn - 1 for block, turn in schedule.vector_turns.items()}
-        one = 1 << FRACTION + EXTRA_BITS
+        one = 1 << schedule.form.f + EXTRA_BITS
         selects = [
             passing.mark_cycles(cycles.values(), is_first),
             passing.mark_cycles((cycles[pair, pair] for pair in range(schedule.pairs)), is_first),
         ]
         blocks = [
-            C(BIAS, NUMBER).replicate(len(PLACES)),
-            Cat(C(one * (i == j and not part), NUMBER) for i, j, part in PLACES),
+            C(self._shapes.bias, shape).replicate(len(PLACES)),
+            Cat(C(one * (i == j and not part), shape) for i, j, part in PLACES),
         ]
         for pair in range(schedule.pairs):
             due = (cycles[row, pair] for row in range(schedule.pairs))

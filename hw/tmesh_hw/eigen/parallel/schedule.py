@@ -5,10 +5,10 @@ import itertools
 from tmesh.core.tensor.golden.jacobi import order
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh_hw.eigen.parallel.angles import AngleUnit
-from tmesh_hw.eigen.parallel.rotator import BlockRotator
+from tmesh_hw.eigen.parallel.formats import SolverShapes
+from tmesh_hw.eigen.parallel.rotator import count_rotator_cycles
 
-#: The cycles from a block's turn to its result, and from a pivot's turn to its stored rotation.
-ROTATED = 1 + BlockRotator.latency
+#: The cycles from a pivot's turn to its stored rotation.
 CHOSEN = 1 + AngleUnit.latency + 1
 
 
@@ -16,7 +16,7 @@ class StepSchedule:
     """Gives each 2×2 block its *turn*, the cycle of a step in which it leaves for the rotator.
 
     The blocks on which the next pivots depend come first. The eigenvectors' blocks come last, and
-    so fill the wait for the next rotations. For n = 8::
+    so fill the wait for the next rotations. For n = 8 and f = 16::
 
         cycle      0         10  14          26
         rotator    matrix....eigenvectors....matrix....
@@ -29,11 +29,14 @@ class StepSchedule:
     moves: the index that each index had before the step
     matrix_turns, vector_turns: each block's turn, by its pairs of rows and of columns
     pivot_turns: the cycle in which each pair's next pivot is read
+    rotated: the cycles from a block's turn to its result
     period: the cycles of a step
     """
 
     def __init__(self, form: JacobiForm) -> None:
         self.form = form
+        self.shapes = SolverShapes(form.f)
+        self.rotated = 1 + count_rotator_cycles(self.shapes)
         self.padding = form.n % 2
         self.pairs = (form.n + 1) // 2
         self.moves = order(2 * self.pairs)
@@ -42,7 +45,7 @@ class StepSchedule:
         for pair in range(self.pairs):
             p, q = sorted(index // 2 for index in self.moves[2 * pair : 2 * pair + 2])
             last = max(self._place_block(*block) for block in [(p, p), (p, q), (q, q)])
-            self.pivot_turns.append(max([last + ROTATED, *self.pivot_turns]) + 1)
+            self.pivot_turns.append(max([last + self.rotated, *self.pivot_turns]) + 1)
         for block in itertools.combinations(range(self.pairs), 2):
             self._place_block(*block)
         rows = range(self.pairs if form.vectors else 0)

@@ -7,14 +7,11 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import BlockMemory
-from tmesh_hw.eigen.parallel.formats import BIAS, BLOCK
 from tmesh_hw.eigen.parallel.schedule import StepSchedule
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.sorted_reader import ResultStore
-
-_ENTRY = struct(block=BLOCK, flags=2)
 
 
 class BlockStore(wiring.Component):
@@ -37,13 +34,14 @@ class BlockStore(wiring.Component):
 
     def __init__(self, schedule: StepSchedule) -> None:
         self._schedule = schedule
+        self._entry = struct(block=schedule.shapes.block, flags=2)
         self.layout = ResultStore(schedule.form, self.SLOTS, self.READ_LATENCY, start_real=False)
         # The diagonal's blocks lie below those of the eigenvectors.
         self._place = struct(column=range(schedule.pairs), row=range(schedule.pairs + 1))
         super().__init__(
             {
                 "leaves": In(1),
-                "block": In(BLOCK),
+                "block": In(schedule.shapes.block),
                 "flags": In(2),
                 "solved": Out(1),
                 "address": In(self.layout.address),
@@ -54,7 +52,8 @@ class BlockStore(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         depth = self.SLOTS << self._place.size
-        m.submodules.blocks = memory = BlockMemory(width=_ENTRY.size, depth=depth, dense=True)
+        memory = BlockMemory(width=self._entry.size, depth=depth, dense=True)
+        m.submodules.blocks = memory
         self._write_blocks(m, memory)
         self._read_numbers(m, memory)
         return m
@@ -91,7 +90,7 @@ class BlockStore(wiring.Component):
             inner.eq(Cat(Mux(is_value, column[0], row[0]), column[0], line[0])),
         ]
         *_, early, late = add_delays(m, inner, BlockMemory.latency + 1, reset_less=True)
-        entry = _ENTRY(memory.value)
+        entry = self._entry(memory.value)
         half = Signal.like(entry.block[0], reset_less=True)
         number = Signal.like(half[0][0], reset_less=True)
         word = Signal.like(self.word, reset_less=True)
@@ -100,7 +99,7 @@ class BlockStore(wiring.Component):
         m.d.sync += [
             half.eq(Mux(early.row, entry.block[1], entry.block[0])),
             number.eq(Mux(late.column, *parts)),
-            word.number.eq(number - BIAS),
+            word.number.eq(number - schedule.shapes.bias),
             Cat(word.saturated, word.unconverged).eq(flags),
         ]
         m.d.comb += [memory.address.eq(read), self.word.eq(word)]

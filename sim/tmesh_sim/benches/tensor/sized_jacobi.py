@@ -8,7 +8,6 @@ import numpy as np
 from cocotb.triggers import ClockCycles
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
 from tmesh_hw.catalogue import block
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.word_packets import count_backlog
@@ -38,7 +37,7 @@ class SolverChecker:
         exact = np.linalg.eigvalsh(to_complex(x), "U")
         results = self.solver.model(operands)
         is_inside = abs(exact).max(axis=1) < (2 << f) - self.solver.typical_errors[0]
-        errors = abs(results[:, :n] / 2**EXTRA_BITS - exact)
+        errors = abs(results[:, :n] / 2 ** (self.solver.form.result_fraction - f) - exact)
         check_errors(errors[is_inside], self.solver.typical_errors[0])
         return operands
 

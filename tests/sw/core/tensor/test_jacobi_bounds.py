@@ -8,15 +8,16 @@ from tmesh.core.tensor.golden.rotation_table import build_table
 from tmesh_lab.experiments.sized_convergence import draw_clustered, judge_spectrum
 
 
-def test_each_rotation_of_the_table_keeps_the_premises():
-    larger, smaller, versine = build_table()
+@pytest.mark.parametrize("f", parallel_jacobi.FRACTIONS)
+def test_each_rotation_of_the_table_keeps_the_premises(f):
+    larger, smaller, versine = build_table(f - 16) / 2 ** (f - 16)
     squared_sine = (larger**2 + smaller**2) / 4**17
     assert np.sqrt(squared_sine + (versine / 2**19) ** 2).max() <= jacobi_bounds.TABLE_MOVE
     defects = abs(squared_sine + (1 - versine / 2**19) ** 2 - 1)
-    assert defects.max() * 2**16 <= jacobi_bounds.TABLE_DEFECT
+    assert defects.max() * 2**f <= jacobi_bounds.TABLE_DEFECTS[f]
 
 
-@pytest.mark.parametrize("f", [8, 16, 17, 21])
+@pytest.mark.parametrize("f", [8, 16, 17, 21, 25])
 def test_the_cordic_keeps_the_premises(f):
     rng = np.random.default_rng(f)
     words = cordic.WideCordicFormat(f)
@@ -33,17 +34,18 @@ def test_the_cordic_keeps_the_premises(f):
     assert (abs(rebuilt - vector) <= limit + jacobi_bounds.NOISE).all()
 
 
+@pytest.mark.parametrize("f", [16, 20])
 @pytest.mark.parametrize("n", sized_jacobi.SIZES)
-def test_narrow_clusters_keep_the_bounds(n):
-    x = draw_clustered(np.random.default_rng(n), 100, n, 16)
+def test_narrow_clusters_keep_the_bounds(n, f):
+    x = draw_clustered(np.random.default_rng(n), 100, n, f)
     results = [
-        (parallel_jacobi.eigh(x, vectors=True), bounds.PARALLEL_JACOBI[n]),
-        (sized_jacobi.eigh(x, 16, vectors=True), bounds.SIZED_JACOBI[n]),
+        (parallel_jacobi.eigh(x, f, vectors=True), bounds.PARALLEL_JACOBI[n]),
+        (sized_jacobi.eigh(x, f, vectors=True), bounds.SIZED_JACOBI[n]),
     ]
     for spectrum, limits in results:
         is_unflagged = ~(spectrum.saturated | spectrum.unconverged)
         assert is_unflagged.sum() > 90
-        assert (judge_spectrum(x, 16, spectrum).T[is_unflagged] <= limits).all()
+        assert (judge_spectrum(x, f, spectrum).T[is_unflagged] <= limits).all()
 
 
 def test_close_eigenvalues_can_exceed_the_typical_error_but_not_the_bound():

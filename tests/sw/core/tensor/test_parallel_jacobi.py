@@ -12,18 +12,20 @@ from tmesh_lab.experiments.sized_convergence import ERRORS, judge_spectrum, sear
 from tmesh_sim.operands import draw_structured, hermitian, integers, spectra
 
 
+@pytest.mark.long_cases(f=[18, 19])
+@pytest.mark.parametrize("f", parallel_jacobi.FRACTIONS)
 @pytest.mark.parametrize("n", SIZES)
-def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n):
+def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n, f):
     rng = np.random.default_rng(n)
-    kinds = spectra(rng, 15, n, 16) | draw_structured(rng, 15, n, 16)
+    kinds = spectra(rng, 15, n, f) | draw_structured(rng, 15, n, f)
     kinds["faint"] = hermitian(np.arange(-3, 4)[:, None, None] * np.full((n, n), 1 + 1j), 0)
     x = np.concatenate([*kinds.values()])
-    solved = parallel_jacobi.eigh(x, vectors=True)
+    solved = parallel_jacobi.eigh(x, f, vectors=True)
     limits = bounds.TYPICAL_PARALLEL_JACOBI[n]
     assert not solved.unconverged.any()
-    assert (np.linalg.norm(x @ [1, 1j], 2, (1, 2))[solved.saturated] > 2**17 - limits[0]).all()
-    assert (judge_spectrum(x, 16, solved).T[~solved.saturated] <= limits).all()
-    np.testing.assert_array_equal(parallel_jacobi.eigh(x, vectors=False).values, solved.values)
+    assert (np.linalg.norm(x @ [1, 1j], 2, (1, 2))[solved.saturated] > (2 << f) - limits[0]).all()
+    assert (judge_spectrum(x, f, solved).T[~solved.saturated] <= limits).all()
+    np.testing.assert_array_equal(parallel_jacobi.eigh(x, f, vectors=False).values, solved.values)
 
 
 @pytest.mark.parametrize("n", [2, 5, 8])
@@ -75,7 +77,8 @@ def test_a_number_beyond_the_format_is_refused():
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("f", [16, 20])
 @pytest.mark.parametrize("n", SIZES)
-def test_a_search_stays_within_the_limits(n):
-    row = search_solver(n, 16, 200, 8, seed=7, is_parallel=True)
+def test_a_search_stays_within_the_limits(n, f):
+    row = search_solver(n, f, 200, 8, seed=7, is_parallel=True)
     assert np.less_equal([row[name] for name in ERRORS], bounds.PARALLEL_JACOBI[n]).all()

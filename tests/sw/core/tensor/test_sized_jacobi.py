@@ -23,7 +23,7 @@ SLOW_MATRICES = {
 }
 
 
-@pytest.mark.long_cases(f=[f for f in FRACTIONS if f not in (8, 16, 20)])
+@pytest.mark.long_cases(f=[f for f in FRACTIONS if f not in (8, 16, 20, 24)])
 @pytest.mark.parametrize("f", FRACTIONS)
 @pytest.mark.parametrize("n", SIZES)
 def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n, f):
@@ -32,16 +32,17 @@ def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n, f):
     matrices = x @ [1, 1j]
     exact, basis = np.linalg.eigh(matrices)
     value_limit, residual_limit, gram_limit = bounds.TYPICAL_SIZED_JACOBI[n]
+    lsb = 2 ** min(6, 28 - f)
     for vectors in False, True:
         solved = sized_jacobi.eigh(x, f, vectors=vectors)
         assert not solved.saturated.any()
         assert not solved.unconverged.any()
         assert (np.diff(solved.values) >= 0).all()
-        assert abs(solved.values / 64 - exact).max() <= value_limit
-    v = solved.vectors @ [1, 1j] / 2 ** (f + 6)
+        assert abs(solved.values / lsb - exact).max() <= value_limit
+    v = solved.vectors @ [1, 1j] / lsb / 2**f
     # In eigh's basis, a residual weighs each component by the distance of its eigenvalue.
     components = basis.conj().swapaxes(1, 2) @ v
-    distances = exact[:, :, None] - solved.values[:, None] / 64
+    distances = exact[:, :, None] - solved.values[:, None] / lsb
     assert np.linalg.norm(components * distances, axis=1).max() <= residual_limit
     assert abs(v.conj().swapaxes(1, 2) @ v - np.eye(n)).max() * 2**f <= gram_limit
     assert not solved.vectors[:, 0, :, 1].any()
@@ -85,7 +86,7 @@ def test_the_engines_limit_covers_a_matrix_with_an_isolated_first_row():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("f", [8, 17, 20])
+@pytest.mark.parametrize("f", [8, 17, 20, 24])
 @pytest.mark.parametrize("n", SIZES)
 def test_a_search_stays_within_the_limits(n, f):
     assert np.less_equal(search_errors(n, f, 200, 5, seed=7), bounds.TYPICAL_SIZED_JACOBI[n]).all()
@@ -129,7 +130,7 @@ def test_a_batch_has_any_shape(lead):
     [
         (np.zeros((9, 9, 2), int), 16, "n must be from 2 to 8, not 9"),
         (np.zeros((3, 4, 2), int), 16, r"x must be integers \(..., n, n, 2\)"),
-        (np.zeros((3, 3, 2), int), 21, "f must be from 8 to 20, not 21"),
+        (np.zeros((3, 3, 2), int), 25, "f must be from 8 to 24, not 25"),
         (np.full((3, 3, 2), 512), 8, "x holds 512, which does not fit"),
     ],
 )

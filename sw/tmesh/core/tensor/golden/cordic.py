@@ -96,7 +96,7 @@ class CordicFormat:
 class WideCordicFormat(CordicFormat):
     """A `CordicFormat` that may be wider than the core's numbers, for the exported eigensolver."""
 
-    MAX_F = 21
+    MAX_F = 25
 
 
 #: The least terms of the gain compensation: a tree of three levels of adders.

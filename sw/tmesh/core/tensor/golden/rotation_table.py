@@ -4,6 +4,9 @@ A rotation is J = [[1 − h, s], [−s̄, 1 − h]], with a complex *sine* s and
 should zero a *pivot*, the off-diagonal entry of a 2×2 block whose diagonal differs by a *gap*.
 Logarithms of both address the table, so the angle is a few per cent off. That only slows the last
 sweeps. A J that is not unitary would change the eigenvalues, so each entry is chosen to be.
+
+A format with more than 16 fraction bits needs finer rotations, but s and h must still fit a
+multiplier. So they get `fine_bits` further fraction bits, which are zero in a large rotation.
 """
 
 import functools
@@ -12,7 +15,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 
-#: The fraction bits of s and of h. Both fit a multiplier of 18 bits, since h has no sign.
+#: The fraction bits of s and of h in Q(2,16). Both fit a multiplier of 18 bits: h has no sign.
 SINE_BITS = 17
 VERSINE_BITS = 19
 
@@ -44,31 +47,36 @@ COLUMNS = np.rint(np.arctan(2 ** -((np.arange(128) + 0.5) / 16)) / _PHASE_STEP).
 
 
 @functools.cache
-def build_table() -> IntArray:
+def build_table(fine_bits: int = 0) -> IntArray:
     """Return the larger part of s, its smaller part, and h, in an array (3, ratios, phases)."""
     # A row serves four differences of logarithms, whose mean lies ⅜ of a row above the first.
     ratios = 2 ** ((np.array(RATIOS)[:, None] + 3 / 8) / 2**RATIO_BITS)
     phases = np.arange(PHASES) * _PHASE_STEP
     angles = np.arctan(2 * ratios / np.cos(phases)) / 2
     ideal = np.sin(angles) * np.exp(1j * phases) * 2**SINE_BITS
+    is_small = abs(ideal) * 2**fine_bits < 2**SINE_BITS - 2 * _MAX_MOVE
+    scale = np.where(is_small, 2**fine_bits, 1)
+    ideal *= scale
     moves = np.arange(-_MAX_MOVE, _MAX_MOVE + 1)
     sines = np.round(ideal) + np.add.outer(moves, 1j * moves).reshape(-1, 1, 1)
-    versines = (1 - np.sqrt(1 - (sines.real**2 + sines.imag**2) / 4**SINE_BITS)) * 2**VERSINE_BITS
-    costs = abs(versines - np.rint(versines)) + _MOVE_COST * abs(sines / ideal - 1)
+    squares = (sines.real**2 + sines.imag**2) / (scale << SINE_BITS) ** 2
+    versines = (1 - np.sqrt(1 - squares)) * (scale << VERSINE_BITS)
+    unit = 2**fine_bits // scale
+    costs = abs(versines - np.rint(versines)) * unit + _MOVE_COST * abs(sines / ideal - 1)
     costs[(sines.real < 0) | (sines.imag < 0)] = np.inf
     best = costs.argmin(axis=0, keepdims=True)
     parts = [np.take_along_axis(part, best, 0)[0] for part in (sines.real, sines.imag, versines)]
-    return np.asarray(np.rint(parts), np.int64)
+    return np.asarray(np.rint(parts) * unit, np.int64)
 
 
-def choose_rotation(gap: IntArray, re: IntArray, im: IntArray) -> IntArray:
+def choose_rotation(gap: IntArray, re: IntArray, im: IntArray, fine_bits: int) -> IntArray:
     """Return Re s, Im s and h on a new first axis, for the pivots `re` + i·`im`."""
     log_re, log_im = _take_log(re), _take_log(im)
     log_pivot = np.maximum(log_re, log_im)
     ratio = np.minimum(log_pivot - _take_log(gap) >> LOG_BITS - RATIO_BITS, RATIOS[-1])
     row = np.where(log_pivot >> LOG_BITS < MIN_PIVOT_LOG, 0, ratio - RATIOS[0])
     column = COLUMNS.take(_drop_sign(log_re - log_im) >> 1, mode="clip")
-    larger, smaller, versine = build_table()[:, row, column]
+    larger, smaller, versine = build_table(fine_bits)[:, row, column]
     sine = np.where(log_re < log_im, [smaller, larger], [larger, smaller])
     return np.stack([*np.where(np.stack([re, im]) ^ gap < 0, -sine, sine), versine])
 

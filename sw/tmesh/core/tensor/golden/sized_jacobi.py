@@ -1,6 +1,6 @@
 """The golden model of `tmesh verilog 'tensor-jacobi n=… f=…'`, equal to it bit for bit.
 
-It runs `real_jacobi` for a size from 2 to 8, and for 8 to 20 fraction bits. Sizes 2 and 4 in
+It runs `real_jacobi` for a size from 2 to 8, and for 8 to 24 fraction bits. Sizes 2 and 4 in
 Q(2,16) have the bits of the tensor engine's solver.
 """
 
@@ -17,13 +17,14 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 SIZES = range(2, 9)
-FRACTIONS = range(8, 21)
+FRACTIONS = range(8, 25)
 
-#: Results have this many fraction bits more than the input.
+#: Results have this many fraction bits more than the input, up to those of Q(4,28), a whole word.
 EXTRA_BITS = 6
+MAX_RESULT_FRACTION = 28
 
 #: A result is `unconverged` if its off-diagonal norm lies outside [−2ᵇ, 2ᵇ) for this b, in units of
-#: the result's last bit. That is ¼ LSB of the input, of which rounding alone leaves a fifth.
+#: 2^−(f + 6). That is ¼ LSB of the input, of which rounding alone leaves a fifth.
 CONVERGED_BITS = 4
 
 #: The Jacobi steps for eigenvalues and for eigenvectors, by size, for up to 16 fraction bits. They
@@ -56,6 +57,16 @@ class JacobiForm:
         return WideCordicFormat(self.f + self.guard_bits)
 
     @property
+    def result_fraction(self) -> int:
+        """The fraction bits of the eigenvalues and the eigenvectors."""
+        return min(self.f + EXTRA_BITS, MAX_RESULT_FRACTION)
+
+    @property
+    def cut_bits(self) -> int:
+        """The last bits of the CORDIC's numbers, which a result lacks."""
+        return self.format.fraction - self.result_fraction
+
+    @property
     def sweep(self) -> int:
         """The number of Jacobi steps that rotate each pair of rows once."""
         return self.n - 1 + self.n % 2
@@ -80,8 +91,8 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
     """Compute the ascending eigenvalues of Hermitian matrices, and perhaps their eigenvectors.
 
     `x` (..., n, n, 2) is in Q(2, f), with real and imaginary parts on the last axis. Only the upper
-    triangle is read. The results have f + 6 fraction bits. `steps` overrides the number of Jacobi
-    steps. Raises `InvalidInput` for another shape, or for numbers outside Q(2, f).
+    triangle is read. The results have f + 6 fraction bits, but at most 28. `steps` overrides the
+    number of Jacobi steps. Raises `InvalidInput` for another shape, or numbers outside Q(2, f).
 
     A result that is `unconverged` keeps its numbers, but they may break `bounds.SIZED_JACOBI`.
     """
@@ -98,7 +109,7 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
     unconverged = (norm.flag | (excess < -1) | (excess > 0)) & ~saturated
 
     def gather(words: list[_Word]) -> IntArray:
-        return np.stack([word.number for word in words], axis=-1) >> form.guard_bits
+        return np.stack([word.number for word in words], axis=-1) >> form.cut_bits
 
     parts = [part for row in zip(*columns, strict=True) for entry in row for part in entry]
     basis = gather(parts).reshape(x.shape) if vectors else None
