@@ -21,7 +21,7 @@ SNAPSHOTS = 200
 NOISE = 0.1  # of the weak source's amplitude
 
 # Take the shortest format with enough range; see "Dynamic range" in docs/measured-core.md.
-NEEDED_DB = JAMMER_DB + 10  # at the end of the range, a direction errs by up to 1°
+NEEDED_DB = JAMMER_DB + 9  # three more bits: at a range's end, a direction errs by up to 1°
 FRACTION = min(f for f, decibels in PARALLEL_JACOBI_RANGE.items() if decibels >= NEEDED_DB)
 MIN_GAP = 8  # in LSB, from the noise's eigenvalues to the weak source's
 

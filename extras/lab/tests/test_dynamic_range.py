@@ -15,16 +15,16 @@ PAGE = Path(__file__).parents[3] / "docs/measured-core.md"
 
 
 @pytest.mark.parametrize(
-    ("text", "least"),
-    [("parallel-jacobi f=16", 35), ("parallel-jacobi f=20", 50), ("tensor-jacobi f=24", 60)],
+    ("text", "level"),
+    [("parallel-jacobi f=16", 35), ("parallel-jacobi f=20", 50), ("tensor-jacobi f=24", 62)],
 )
-def test_a_solver_keeps_each_source_within_its_range_and_loses_many_beyond(text, least):
+def test_a_solver_keeps_each_source_within_its_range_and_loses_many_beyond(text, level):
     solver = block(f"{text} n=8")
     solve = functools.partial(dynamic_range.solve_on_block, solver)
-    assert solver.dynamic_range >= least
+    assert solver.dynamic_range <= level
     for seed in range(3):
-        assert dynamic_range.count_lost(solve, seed, 100, solver.dynamic_range) == 0
-    assert dynamic_range.count_lost(solve, 0, 100, solver.dynamic_range + 12) > 30
+        assert dynamic_range.count_lost(solve, seed, 100, level) == 0
+    assert dynamic_range.count_lost(solve, 0, 100, level + 12) > 30
 
 
 def test_float64_loses_no_source_and_a_flag_loses_each():

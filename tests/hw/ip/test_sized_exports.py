@@ -109,7 +109,9 @@ def test_a_solver_has_the_ports_of_a_dma_and_passes_its_own_testbench(text, tmp_
 
 @needs_icarus
 @pytest.mark.slow
-@pytest.mark.long_cases(text=["tensor-step interval=16", "parallel-jacobi n=3"])
+@pytest.mark.long_cases(
+    text=["tensor-step interval=16", "parallel-jacobi n=3", "parallel-jacobi n=2 f=20"]
+)
 @pytest.mark.parametrize(
     ("text", "cell"),
     [
