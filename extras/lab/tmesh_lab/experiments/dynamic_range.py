@@ -66,6 +66,7 @@ def solve_on_block(solver: WordSolver, x: ComplexArray) -> ComplexArray:
     """Run the golden model of `solver` as a `Solver`."""
     words = np.rint(np.stack([x.real, x.imag], -1) * 2**solver.form.f).astype(np.int64)
     spectrum = solver.solve_matrices(words)
+    assert spectrum.vectors is not None, "the solver must have eigenvectors"
     is_flagged = (spectrum.saturated | spectrum.unconverged)[:, None, None]
     return np.where(is_flagged, np.nan, spectrum.vectors @ [1, 1j])
 
