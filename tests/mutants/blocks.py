@@ -286,13 +286,15 @@ def changes_nothing(name: str, dut: Any, text: str, fault: str) -> bool:
         return True
     # A bit that is constant may be set to its own value.
     applied = re.sub(rf"-ctrl {SELECTED} {BITS} \d+ ", "", fault)
-    with_fault, without = (yosys.run(text, *one, "write_rtlil {out}") for one in ([applied], []))
+    with_fault, without = (
+        yosys.run(text, *one, "write_rtlil -readable {out}") for one in ([applied], [])
+    )
     if with_fault == without:
         return True
     if len(text) > LONGEST or name in ("axi_top", "datagram_link"):  # `Pair` lacks their ports
         return False
     first = re.sub(rf"({SELECTED} {BITS}) \d+ ", r"\1 1 ", fault)
-    text, *ports = opened(yosys.run(text, first, "write_rtlil {out}"))
+    text, *ports = opened(yosys.run(text, first, "write_rtlil -readable {out}"))
     pair = rtlil.convert(Pair(dut, *ports), name="pair", ports=[], emit_src=False)
     try:
         return holds(text + pair, SECONDS, top="pair") is True
@@ -330,7 +332,9 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     # Yosys 0.70 finds conflicting initial values on the unused wires of these two.
     needs_purge = whole in ("tensor_engine", "parallel_jacobi")
     purge = ("proc", "flatten", "opt_clean -purge") if needs_purge else ()
-    circuit = yosys.run(converters.get(name, to_rtlil)(dut), *purge, *PREPARE, "write_rtlil {out}")
+    circuit = yosys.run(
+        converters.get(name, to_rtlil)(dut), *purge, *PREPARE, "write_rtlil -readable {out}"
+    )
     text, faults = drawn(circuit, sample, seed, part)
     if name == "gateware_link":
         fails = garbles

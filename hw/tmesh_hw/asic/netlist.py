@@ -139,7 +139,7 @@ class Netlist:
         return "\n".join([*lines, "endmodule", ""])
 
 
-_WRITE = "write_rtlil -selected {out}"
+_WRITE = "write_rtlil -readable -selected {out}"
 
 
 def synthesise(component: wiring.Component, *, compares: bool = False) -> str:

@@ -25,7 +25,7 @@ GENERIC_PASSES = (
     "opt_expr -mux_bool -undriven -fine; opt_merge; opt_dff; opt_clean",
     "dfflegalize -cell $_DFF_P_ x -cell $_DFFE_PP_ x",
     "opt_merge; opt_clean -purge",
-    "write_rtlil {out}",
+    "write_rtlil -readable {out}",
 )
 
 #: ABC: map for the least delay, limit each net to ten loads, and size the cells. Restructuring by
