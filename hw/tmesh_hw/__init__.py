@@ -19,7 +19,3 @@ The other packages are:
 
 Other packages add units, blocks and boards; see docs/extending.md.
 """
-
-from tmesh_hw.signal_names import mend_tracer
-
-mend_tracer()

@@ -39,8 +39,11 @@ class BlockQueue(wiring.Component):
         m.submodules.words = memory = BlockMemory(width=len(Cat(self.i.payload)), depth=self.depth)
         m.submodules.ahead = ahead = Queue(self.o.payload.shape())
         wiring.connect(m, ahead.o, wiring.flipped(self.o))
-        into, out_of = Signal(range(self.depth)), Signal(range(self.depth))
-        level, has_words, has_room = Signal(range(self.depth + 1)), Signal(), Signal()
+        into = Signal(range(self.depth))
+        out_of = Signal(range(self.depth))
+        level = Signal(range(self.depth + 1))
+        has_words = Signal()
+        has_room = Signal()
         enters, reads = self.i.valid & self.i.ready, has_words & has_room
         # The flags are a cycle late. `ahead` more than makes up for the words that this wastes.
         m.d.sync += [

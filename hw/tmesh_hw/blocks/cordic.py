@@ -220,7 +220,8 @@ class Cordic(wiring.Component):
         m.d.comb += self.o.payload.eq(self._compensate_gain(m, state, advance))
 
     def _add_iteration(self, m: Module, platform: Any) -> None:
-        count, busy = Signal(range(self.latency)), Signal()
+        count = Signal(range(self.latency))
+        busy = Signal()
         state = self._create_state("state")
         done = self.latency - 1
         m.d.comb += [

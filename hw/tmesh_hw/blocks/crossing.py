@@ -118,8 +118,10 @@ class ClockCrossing(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, layouts = Module(), (self.i.payload.shape(), self.o.payload.shape())
-        age, resets = Signal(range(2 * RESETTING + 1)), Signal(init=1)
-        is_open, far_resets = age == 2 * RESETTING, Signal()
+        age = Signal(range(2 * RESETTING + 1))
+        resets = Signal(init=1)
+        is_open = age == 2 * RESETTING
+        far_resets = Signal()
         m.d.sync += [age.eq(age + ~is_open), resets.eq(age < RESETTING)]
         with m.If(self.reset):
             m.d.sync += age.eq(0)

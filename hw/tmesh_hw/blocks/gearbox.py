@@ -32,7 +32,9 @@ class Gearbox(wiring.Component):
         m, (wide, size) = Module(), self._sizes
         # The latest words, of which the last `level` bytes have not left yet.
         window = Signal(8 * wide * -(-(size + wide - 1) // wide), reset_less=True)
-        level, has_ended, is_padded = Signal(range(size + wide)), Signal(), Signal()
+        level = Signal(range(size + wide))
+        has_ended = Signal()
+        is_padded = Signal()
         leaves = self.o.valid & self.o.ready
         has_room = Mux(leaves, level < 2 * size, level < size)
         pads, enters = has_ended & (level < size), self.i.valid & self.i.ready

@@ -54,7 +54,8 @@ class SquareRoot(wiring.Component):
         width = self.width
         rest = Signal(width + 2, reset_less=True)  # the rest of the examined digits
         digits = Signal(2 * width, reset_less=True)
-        left, busy = Signal(range(width + 1)), Signal()
+        left = Signal(range(width + 1))
+        busy = Signal()
         root = self.o.payload.root
         m.d.comb += [
             self.o.valid.eq(busy & (left == 0)),

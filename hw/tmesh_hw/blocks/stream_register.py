@@ -42,7 +42,8 @@ class StreamRegister(wiring.Component):
         i, o = Value.cast(self.i.payload), Value.cast(self.o.payload)
         parts = [slice(n, n + PART) for n in range(0, len(i), PART)]
         # Synthesis would merge `free` with a slice's enable, which may lie far from the handshake.
-        there, free = Signal(), Signal(init=1, attrs={"keep": 1} if len(parts) > 1 else {})
+        there = Signal()
+        free = Signal(init=1, attrs={"keep": 1} if len(parts) > 1 else {})
         kept = Signal(len(i), reset_less=True)
         enters = self.i.valid & free
         there_next = Mux(there, ~self.o.ready, enters)

@@ -66,7 +66,9 @@ class BodyReader(wiring.Component):
         f, i = self.config.f, self.i
         word = i.payload.data
         integers = [word[n : n + INTEGER] for n in range(0, self.config.link, INTEGER)]
-        came, left, takes = Signal(), Signal(self.start.words.shape()), Signal()
+        came = Signal()
+        left = Signal(self.start.words.shape())
+        takes = Signal()
         m.d.comb += [
             i.ready.eq(self.reads),
             takes.eq(i.valid & self.reads),

@@ -9,26 +9,26 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh_hw.numbers.onehot_mux import onehot_mux
 
-#: Bits of a step. One would do, but the routed circuits have three.
-STEP = 3
+#: The counters that have a register. All others read as 0.
+COUNTED = Counter.CYCLES, Counter.SATURATIONS
 
 
 class Counters(wiring.Component):
-    """The engine's 64-bit performance counters, one for each `tmesh.core.isa.packets.Counter`.
+    """The engine's 64-bit performance counters, one for each of `COUNTED`.
 
     Members
     -------
-    steps: the amount to add to each counter in this cycle, by the counter's name
+    events: whether each counter counts this cycle, by the counter's name
     reset: sets all counters to 0
     number: selects the counter to read
     count: the selected counter's value, two cycles later
     """
 
     def __init__(self) -> None:
-        steps = data.StructLayout({counter.name: STEP for counter in Counter})
+        events = data.StructLayout({counter.name: 1 for counter in COUNTED})
         super().__init__(
             {
-                "steps": In(steps),
+                "events": In(events),
                 "reset": In(1),
                 "number": In(INTEGER),
                 "count": Out(2 * INTEGER),
@@ -37,15 +37,16 @@ class Counters(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        reset, counts, chosen = Signal(init=1), [], []
+        reset = Signal(init=1)
+        counts, chosen = [], []
         m.d.sync += reset.eq(self.reset)
-        for counter in Counter:
+        for counter in COUNTED:
             name = counter.name.lower()
             count = Signal(2 * INTEGER, name=name, reset_less=True)
             # Two registers before a wide sum, since the events are far from it.
-            step, late = (Signal(STEP, name=f"{name}_{part}") for part in ("step", "late"))
+            step, late = (Signal(name=f"{name}_{part}") for part in ("step", "late"))
             m.d.sync += [
-                step.eq(self.steps[counter.name]),
+                step.eq(self.events[counter.name]),
                 late.eq(step),
                 count.eq(count + late),
             ]

@@ -75,8 +75,10 @@ class PacketDecoder(wiring.Component):
         # Words of this header; whether all came; whether the packet ended, or its body follows.
         count, whole, ended, inside = Signal(range(words)), Signal(), Signal(), Signal()
         # A header is judged or offered.
-        busy, stages = Signal(), Signal(2)
-        arrives, complete = Signal(), Signal()
+        busy = Signal()
+        stages = Signal(2)
+        arrives = Signal()
+        complete = Signal()
         m.d.comb += [
             i.ready.eq(Mux(inside, queue.i.ready, ~busy)),
             queue.i.valid.eq(i.valid & inside),
@@ -133,7 +135,8 @@ class PacketDecoder(wiring.Component):
         has_body = Cat(is_it[command] for command in known if command.spec.has_body).any()
         there = Cat(is_it[command] & exists[command] for command in known).any()
         lengths = {c: c.spec.integers * INTEGER // config.link for c in known if c.spec.integers}
-        status, last = Signal(Status), Signal(o.words.shape())
+        status = Signal(Status)
+        last = Signal(o.words.shape())
         m.d.comb += [o.status.eq(status), o.words.eq(last)]
         if lengths:
             m.d.sync += last.eq(

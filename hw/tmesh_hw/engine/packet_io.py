@@ -50,8 +50,11 @@ class ReplyWriter(wiring.Component):
         m.submodules.queue = queue = Queue(self.o.payload.shape())
         wiring.connect(m, queue.o, wiring.flipped(self.o))
         # Words left of the reply itself, with flags for one and none; then words left in all.
-        first, one, none = Signal(range(short + 1)), Signal(), Signal(init=1)
-        left, last = Signal(range(short + longer + 1)), Signal()
+        first = Signal(range(short + 1))
+        one = Signal()
+        none = Signal(init=1)
+        left = Signal(range(short + longer + 1))
+        last = Signal()
         empty, may_go, room = Signal(init=1), Signal(), Signal()
         goes = ~empty & may_go
         # A register, because `valid` comes from far away.

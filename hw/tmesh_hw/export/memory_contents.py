@@ -1,14 +1,14 @@
-"""A faster way for Amaranth to write the initial contents of memories, with the same text."""
+"""Writes the same RTLIL as Amaranth, but is faster for the initial contents of memories."""
 
-import contextlib
-from collections.abc import Iterator
 from typing import Any
 
 from amaranth.back import rtlil
-from amaranth.back.rtlil import ModuleEmitter
+from amaranth.hdl import Fragment
+from amaranth.hdl._ast import SignalDict
+from amaranth.hdl._ir import build_netlist
 
 
-class _Emitter(ModuleEmitter):
+class _Emitter(rtlil.ModuleEmitter):
     def emit_memory(self, cell_idx: int, cell: Any) -> None:
         width, mask = cell.width, (1 << cell.width) - 1
         if not width * cell.depth:
@@ -21,14 +21,20 @@ class _Emitter(ModuleEmitter):
         self.builder.cell("$meminit_v2", ports=ports, parameters=parameters, src_loc=cell.src_loc)
 
 
-@contextlib.contextmanager
-def write_memories_by_word() -> Iterator[None]:
-    """Let Amaranth format each memory word by word inside a ``with`` block.
+def write_rtlil(fragment: Fragment, ports: Any, name: str) -> str:
+    """Return the text of `amaranth.back.rtlil.convert_fragment`, without source locations.
 
-    By itself, it creates several objects for each bit, which takes seconds for an engine.
+    Amaranth creates several objects for each bit of a memory, which takes seconds for an engine.
+    This function formats each memory word by word.
     """
-    rtlil.ModuleEmitter = _Emitter
-    try:
-        yield
-    finally:
-        rtlil.ModuleEmitter = ModuleEmitter
+    netlist = build_netlist(fragment, ports=ports, name=name)
+    checker = rtlil.EmptyModuleChecker(netlist)
+    design = rtlil.Design(emit_src=False)
+    for index, module in enumerate(netlist.modules):
+        if checker.is_empty(index):
+            continue
+        builder = design.module(".".join(module.name), src_loc=module.src_loc)
+        if index == 0:
+            builder.attribute("top", 1)
+        _Emitter(builder, netlist, module, SignalDict(), empty_checker=checker).emit()
+    return str(design)

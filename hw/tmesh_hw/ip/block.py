@@ -7,10 +7,13 @@ from amaranth.lib import wiring
 
 from tmesh.support import checks
 from tmesh_hw.export import Packets, verilog
+from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.portable_verilog import WAIVED, add_waivers
 from tmesh_hw.export.tops import list_streams
 from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.ip.design import Design, Port
+from tmesh_hw.ip.names import name_module
+from tmesh_hw.ip.routed import name_form
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.ip.testbench import write_testbench
 from tmesh_hw.ip.word_solver import WordSolver
@@ -59,7 +62,7 @@ def block_design(
     Parameters
     ----------
     made_of: a short description of the block, which the exported files quote.
-    name: the module's name; by default one is generated, with a digest of the circuit.
+    name: the module's name; by default that of `name_export`.
     beat: the width of TDATA in bits, or 0 for a whole operand per transfer. An eigensolver of a
        chosen size has 32 bits by default, and always sends its flags in a word.
     hertz: the clock rate for the timing constraints.
@@ -69,7 +72,7 @@ def block_design(
     """
     platform = find_vendor(vendor)
     packets = wrap_in_packets(component, beat, flag_word)
-    text = verilog(packets, name or None, None if vendor == "portable" else platform)
+    text = verilog(packets, name or name_export(packets, vendor), platform)
     name = re.findall(r"^module (\w+)", text, re.MULTILINE)[-1]
     has_bench = type(component) in TENSOR_BLOCKS.values() or isinstance(component, WordSolver)
     text, cells = add_cell_models(text, platform)
@@ -83,6 +86,24 @@ def block_design(
         bench=write_testbench(name, packets, bool(cells)) if has_bench else "",
         vendor=vendor,
         cells=cells,
+    )
+
+
+def name_export(packets: Packets, vendor: str) -> str | None:
+    """Return a module's default name, from its block, parameters, packets and `vendor`.
+
+    Return None for a component that `tmesh_hw.catalogue.block` did not build, since its parameters
+    are unknown.
+    """
+    block = packets.component
+    if not hasattr(block, "specification"):
+        return None
+    has_words = isinstance(packets, WordPackets)
+    return name_module(
+        " ".join(name_form(block)) or block.specification,
+        f"beat{packets.beat}" if packets.beat != (WORD if has_words else 0) else "",
+        "flag_word" if packets.flag_word and not has_words else "",
+        "" if vendor == Portable.name else vendor,
     )
 
 

@@ -1,5 +1,6 @@
-"""Making a user's names and descriptions legal in exported VHDL, Python and comments."""
+"""The default names of modules, and legal forms of a user's names in VHDL, Python and comments."""
 
+import hashlib
 import keyword
 import re
 
@@ -23,6 +24,20 @@ _TAKEN_IN_VHDL = frozenset(
 
 #: The classes that the LiteX module imports.
 _TAKEN_IN_PYTHON = ("Path", "ClockSignal", "Instance", "Module", "ResetSignal")
+
+
+def name_module(specification: str, *options: str) -> str:
+    """Return the default name of a block's module, such as ``tmesh_cordic_f16_beat32``.
+
+    `specification` is like ``cordic f=16``. Empty `options` are left out. A value that no
+    identifier can hold, such as -0.5, is replaced by its hash.
+    """
+    block, *parameters = specification.split()
+    words = ["tmesh", re.sub(r"\W", "_", block, flags=re.ASCII)]
+    for key, _, value in (parameter.partition("=") for parameter in parameters):
+        is_legal = value.isascii() and value.isalnum()
+        words.append(key + (value if is_legal else hashlib.sha256(value.encode()).hexdigest()[:8]))
+    return "_".join([*words, *filter(None, options)])
 
 
 def spell_in_vhdl(name: str) -> str:

@@ -74,7 +74,8 @@ class PatientBlock(wiring.Component):
         results = make_queue(self.o.payload.shape(), platform, depth=self._depth, needed=credits)
         m.submodules.results = results
         wiring.connect(m, results.o, wiring.flipped(self.o))
-        owed, takes = Signal(range(credits + 1)), block.i.valid
+        owed = Signal(range(credits + 1))
+        takes = block.i.valid
         operand = self.i.payload
         if self._count_input_stages(platform):
             takes = Signal()

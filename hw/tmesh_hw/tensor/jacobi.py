@@ -110,7 +110,8 @@ class TensorJacobi(wiring.Component):
         leaves = self._read_results(m, lanes, task)
 
         # Each lane keeps four slots for the quads that come after `accepts` has fallen.
-        inside, has_slots = Signal(range(self.lanes * SLOTS + 1)), Signal()
+        inside = Signal(range(self.lanes * SLOTS + 1))
+        has_slots = Signal()
         m.d.sync += [
             inside.eq(inside + enters - leaves),
             has_slots.eq(inside < self.lanes * (SLOTS - 4) - 6),
@@ -123,8 +124,10 @@ class TensorJacobi(wiring.Component):
 
     def _deal_matrices(self, m: Module, lanes: list[JacobiLane], task: Any) -> Value:
         """Give each matrix to the next lane. Return a pulse for each matrix."""
-        quad, turn = Signal(QUAD, reset_less=True), Signal(len(lanes), init=1)
-        count, ends = Signal(2), Signal()
+        quad = Signal(QUAD, reset_less=True)
+        turn = Signal(len(lanes), init=1)
+        count = Signal(2)
+        ends = Signal()
         m.d.sync += [quad.eq(self.i.payload), ends.eq(self.i.valid & (task.small | count.all()))]
         with m.If(self.i.valid & ~task.small):
             m.d.sync += count.eq(count + 1)
@@ -140,8 +143,11 @@ class TensorJacobi(wiring.Component):
         position = Signal(struct(lane=range(len(lanes)), slot=range(SLOTS)))
         offers = [add_delays(m, Cat(lane.o.payload, lane.o.valid), 1)[-1] for lane in lanes]
         offer = Signal(struct(summary=SUMMARY, valid=1))
-        starts, reading, place = Signal(), Signal(), Signal(range(PLACES))
-        is_last, penultimate = Signal(), Signal.like(place)
+        starts = Signal()
+        reading = Signal()
+        place = Signal(range(PLACES))
+        is_last = Signal()
+        penultimate = Signal.like(place)
         recent = delay_pulse(m, starts | reading, _GAP - 2)
         m.d.sync += [
             offer.eq(Array(offers)[position.lane]),

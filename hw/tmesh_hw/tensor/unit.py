@@ -11,7 +11,6 @@ from tmesh.core.isa.commands import TENSOR
 from tmesh_hw.blocks import Queue
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
-from tmesh_hw.signal_names import UNNAMED
 from tmesh_hw.tensor.accumulator import Accumulator
 from tmesh_hw.tensor.dispatcher import Dispatcher
 from tmesh_hw.tensor.entropy import SpectrumWriter
@@ -330,7 +329,8 @@ def _connect_solver(m: Module, parts: _Parts, room: Value) -> None:
 
 def _connect_results(m: Module, parts: _Parts) -> None:
     """Queue the quads of whichever part executes the command."""
-    command, quad = parts.dispatcher.command, Signal(QUAD, reset_less=True, name=UNNAMED)
+    command = parts.dispatcher.command
+    quad = Signal(QUAD, reset_less=True)
     sources = (
         (parts.states.o, ["GET_STATES"]),
         (parts.sweeper.o, ["SWEEP"]),

@@ -1,38 +1,55 @@
-"""Users' designs instantiate the default names of modules, so these must never change."""
+"""A module's default name follows from its block, its parameters and the export's options."""
 
 import pytest
 
 from tmesh_hw.catalogue import block
-from tmesh_hw.export.convert import name_module
-from tmesh_hw.ip.block import wrap_in_packets
+from tmesh_hw.ip import bare_design, block_design
+from tmesh_hw.ip.block import name_export, wrap_in_packets
+from tmesh_hw.ip.names import name_module
 from tmesh_hw.ip.package import module_name
 
-#: What `tmesh verilog` of release 0.11 calls each block. If a circuit changes, so does its digest.
-#: `name_module` must then map the new digest to the old one; do not edit this table.
-RELEASED_NAMES = {
-    "tensor-kronecker": "tmesh_tensor_kronecker_block_05ca7834",
-    "tensor-partial-trace": "tmesh_tensor_partial_trace_block_dc18140a",
-    "tensor-mac": "tmesh_tensor_mac_block_bccf739a",
-    "tensor-step": "tmesh_tensor_step_block_d2c5cb86",
-    "tensor-jacobi": "tmesh_tensor_jacobi_block_10ed4048",
-    "tensor-jacobi n=4": "tmesh_sized_jacobi_block_7f5b1db3",
-    "parallel-jacobi": "tmesh_parallel_jacobi_block_cd37359d",
-    "complex-multiplier width=18": "tmesh_complex_multiply_13cfaab2",
-    "cordic f=16": "tmesh_cordic_232e0493",
-    "gossip f=16 agents=64 links=256": "tmesh_gossip_block_058fb6ff",
-    "normalise f=16 width=40 states=1 interval=4": "tmesh_normalise_dbb4cf57",
-    "quotient f=16": "tmesh_quotient_78d8780e",
-    "registration f=16": "tmesh_registration_block_2b303545",
-    "relax lanes=1 bodies=2 links=2 rows=2": "tmesh_relax_block_60ac16d1",
-    "square-root width=26": "tmesh_square_root_dff1580f",
+#: Users' designs instantiate these names.
+NAMES = {
+    "tensor-kronecker": "tmesh_tensor_kronecker",
+    "tensor-partial-trace f=12": "tmesh_tensor_partial_trace_f12",
+    "tensor-mac interval=2 f=16": "tmesh_tensor_mac",
+    "tensor-step lanes=2 interval=16 f=14": "tmesh_tensor_step_f14_interval16_lanes2",
+    "tensor-jacobi": "tmesh_tensor_jacobi",
+    "tensor-jacobi lanes=1": "tmesh_tensor_jacobi_lanes1",
+    "tensor-jacobi f=16": "tmesh_tensor_jacobi_n4",
+    "parallel-jacobi n=2 vectors=false": "tmesh_parallel_jacobi_n2_vectorsfalse",
+    "cordic f=16": "tmesh_cordic_f16",
+    "normalise interval=4 states=1 width=40 f=16": "tmesh_normalise_f16_width40_states1_interval4",
 }
 
 
+def name(text, beat=0, flag_word=False, vendor="portable"):
+    return name_export(wrap_in_packets(block(text), beat, flag_word), vendor)
+
+
+@pytest.mark.parametrize("text", NAMES)
+def test_a_name_has_the_parameters_in_one_order_and_no_defaults(text):
+    assert name(text) == NAMES[text]
+
+
+def test_each_option_that_changes_the_circuit_changes_the_name():
+    assert name("cordic f=8", 64, True, "ecp5") == "tmesh_cordic_f8_beat64_flag_word_ecp5"
+    assert name("parallel-jacobi n=2", 32, True) == "tmesh_parallel_jacobi_n2"
+    assert name("parallel-jacobi n=2", 64) == "tmesh_parallel_jacobi_n2_beat64"
+
+
+def test_values_that_no_identifier_holds_give_different_legal_names():
+    names = {name_module(f"my-block gain={value}") for value in ("15", "-15", "1.5", "[1,5]")}
+    assert len(names) == 4
+    assert all(each.isidentifier() for each in names)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("text", RELEASED_NAMES)
-def test_a_block_keeps_its_released_name(text):
-    packets = wrap_in_packets(block(text), beat=0, flag_word=False)
-    assert name_module(packets) == RELEASED_NAMES[text]
+def test_an_exported_module_has_its_default_name():
+    packed = block_design(block("square-root width=4"), "", beat=32)
+    assert "module tmesh_square_root_width4_beat32(" in packed.verilog
+    bare = bare_design(block("tensor-partial-trace"), "", vendor="cells")
+    assert "module tmesh_tensor_partial_trace_bare_cells(" in bare.verilog
 
 
 def test_an_engine_keeps_its_released_name():

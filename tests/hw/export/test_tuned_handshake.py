@@ -1,4 +1,4 @@
-"""The faster handshake of the step and the MAC changes no name, no bit and no latency."""
+"""The faster handshake of the step and the MAC changes no bit and no latency."""
 
 import numpy as np
 import pytest
@@ -6,15 +6,9 @@ import pytest
 from tests.hw.export.test_framing import draw_packet
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets, simulation_verilog
-from tmesh_hw.ip import block_design
 from tmesh_hw.vendor import Portable, Vendor
 from tmesh_sim.harness import VerilatedCore
 from tmesh_sim.payload_rows import ports
-
-
-@pytest.mark.slow
-def test_the_step_keeps_the_name_of_its_released_module():
-    assert block_design(block("tensor-step interval=16"), "").name.endswith("_d864a55d")
 
 
 @pytest.mark.slow

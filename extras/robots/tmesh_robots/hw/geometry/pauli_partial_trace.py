@@ -8,7 +8,6 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import Pipeline
-from tmesh_hw.signal_names import UNNAMED_COPY
 from tmesh_robots.hw.geometry.formats import narrow, numbers
 from tmesh_robots.hw.geometry.pauli_kronecker import joint_layout
 
@@ -31,7 +30,8 @@ class PauliPartialTrace(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        pipeline, cross = Pipeline(m, platform), Signal.like(self.cross, name=UNNAMED_COPY)
+        pipeline = Pipeline(m, platform)
+        cross = Signal.like(self.cross)
         differences = [pipeline.register(first - second) for first, second in self.joint]
         rounded = [pipeline.register(round_shift(each, self._f)) for each in differences]
         result = Cat(cross, narrow(m, cross, rounded))

@@ -7,7 +7,6 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.numbers.pipeline import add_delays
-from tmesh_hw.signal_names import UNNAMED_COPY
 from tmesh_hw.vendor import vendor_of
 from tmesh_robots.hw.geometry.folding import gather, pick
 from tmesh_robots.hw.geometry.formats import narrow, numbers
@@ -72,7 +71,7 @@ class PauliStep(wiring.Component):
             return late
 
         a = delay(Cat(pick(turns[0], self.a)), turned, self.new_a)
-        gap = Signal.like(self.new_a, name=UNNAMED_COPY)
+        gap = Signal.like(self.new_a)
         gap_overflow = narrow(m, gap, [turn.product[k] - a[k] for k in rows])
         late_gap = delay(gap, crossed - turned)
         columns = pick(turns[0], (Cat(row[k] for row in self.matrix) for k in range(3)))

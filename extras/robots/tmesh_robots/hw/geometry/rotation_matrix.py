@@ -9,7 +9,6 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import Pipeline, delay_pulse
-from tmesh_hw.signal_names import UNNAMED_COPY
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 from tmesh_robots.hw.geometry.folding import gather, pick
@@ -40,7 +39,8 @@ class RotationMatrix(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        pipeline, matrix = Pipeline(m, platform), Signal.like(self.matrix, name=UNNAMED_COPY)
+        pipeline = Pipeline(m, platform)
+        matrix = Signal.like(self.matrix)
         factors = itertools.combinations_with_replacement(self.rotation, 2)
         ww, wx, wy, wz, xx, xy, xz, yy, yz, zz = itertools.starmap(pipeline.multiply, factors)
         rows = [

@@ -14,8 +14,8 @@ from tmesh_hw.ip.data_sheet import fill_sheet
 from tmesh_robots.hw.geometry import Align
 from tmesh_robots.hw.geometry.formats import numbers
 
-#: A result is uncertain below this gap between the two greatest eigenvalues, in LSB. It is a part
-#: of the released circuit, and so does not follow the bounds.
+#: A result is uncertain below this gap between the two greatest eigenvalues, in LSB. It decides a
+#: released flag, and so does not follow the bounds.
 LEAST_GAP = 1236
 
 
