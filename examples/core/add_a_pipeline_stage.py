@@ -104,6 +104,7 @@ class PurityStep(wiring.Component):
             self.o.payload.purities[0].eq(first),
             self.o.payload.purities[1].eq(second),
             self.o.valid.eq(times[LATENCY]),
+            self.overrun.eq(step.overrun),
         ]
         return m
 

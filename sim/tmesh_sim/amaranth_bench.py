@@ -8,6 +8,7 @@ from amaranth.sim import Simulator
 
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import SimulationError
+from tmesh_hw.layouts import can_wait
 from tmesh_sim.payload_rows import fields, pack, unpack
 
 
@@ -46,7 +47,7 @@ def run(
     received: list[int] = []
     clock = 0
     count = len(inputs) if answers is None else answers
-    steady = dut.o.signature.always_ready
+    steady = not can_wait(dut.o)
 
     async def drive(ctx: Any) -> None:
         rng = np.random.default_rng(seed)
@@ -57,7 +58,7 @@ def run(
             ctx.set(dut.i.valid, 1)
             accepted = False
             while not accepted:
-                _, _, accepted = await ctx.tick().sample(dut.i.ready)
+                _, _, accepted = await ctx.tick().sample(dut.i.ready if can_wait(dut.i) else 1)
             sent.append(clock)
             ctx.set(dut.i.valid, 0)
 

@@ -35,7 +35,7 @@ def run_bench(
     ports = {
         "__".join(map(str, path)): (signal, None)
         for path, _, value in design.signature.flatten(design)
-        if isinstance(signal := Value.cast(value), Signal)  # a block's `ready` is a constant
+        if isinstance(signal := Value.cast(value), Signal)  # `ready` may be a constant
     }
     text = portable_verilog(convert(design, Portable(), ports=ports), TOP, TOP)
     folder.mkdir(parents=True, exist_ok=True)

@@ -11,10 +11,12 @@ from tmesh_hw.tensor import TensorPartialTrace
 from tmesh_sim.cocotb_bench import run_bench
 
 PAGE = Path(__file__).parents[2] / "docs/library.md"
+RELEASED_MIXER = Path(__file__).with_name("released_mixer.py")
 
 
 def run_page(folder, plant=lambda design: design):
-    design, bench = re.findall(r"```(?:python|py)\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    page = PAGE.read_text("utf-8")
+    design, bench, *_ = re.findall(r"```(?:python|py)\n(.*?)```", page, re.DOTALL)
     (folder / "mixer.py").write_text(plant(design), encoding="utf-8")
     (folder / "bench.py").write_text(bench, encoding="utf-8")
     return subprocess.run([sys.executable, "bench.py"], cwd=folder, capture_output=True, text=True)
@@ -29,8 +31,15 @@ def test_the_manuals_module_passes_its_bench_and_leaves_a_waveform(tmp_path, mon
 
 
 @pytest.mark.long
+def test_the_released_module_with_an_inner_step_passes_the_bench(tmp_path):
+    done = run_page(tmp_path, lambda _: RELEASED_MIXER.read_text("utf-8"))
+    assert done.stdout.endswith("PASS\n"), done.stderr
+
+
+@pytest.mark.long
 def test_the_manuals_bench_finds_a_step_that_ignores_stalls(tmp_path):
-    done = run_page(tmp_path, lambda design: design.replace("EnableInserter(runs)(step)", "step"))
+    design = RELEASED_MIXER.read_text("utf-8").replace("EnableInserter(runs)(step)", "step")
+    done = run_page(tmp_path, lambda _: design)
     assert done.returncode
     assert "test.log" in done.stderr
 

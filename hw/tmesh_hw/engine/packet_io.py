@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa import packets
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.stream_register import PART
-from tmesh_hw.layouts import reply_layout, word_layout
+from tmesh_hw.layouts import Vector, reply_layout, word_layout
 from tmesh_hw.vendor import vendor_of
 
 
@@ -32,7 +32,7 @@ class ReplyWriter(wiring.Component):
 
     def __init__(self, *, link: int, results: int = 0) -> None:
         self.link, self.results = link, results
-        integers = data.ArrayLayout(signed(max(1, results)), packets.RESULTS)
+        integers = Vector(signed(max(1, results)), packets.RESULTS)
         layout = data.StructLayout({"reply": reply_layout(), "long": 1, "results": integers})
         super().__init__(
             {

@@ -11,7 +11,7 @@ from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.register_queue import make_queue
 from tmesh_hw.export.packets import Packets
 from tmesh_hw.export.word_packets import WordPackets
-from tmesh_hw.layouts import struct
+from tmesh_hw.layouts import can_wait, struct
 
 
 def list_streams(component: wiring.Component) -> list[tuple[str, str]]:
@@ -63,11 +63,11 @@ class StreamTop(Elaboratable):
         m.d.comb += [
             Value.cast(self.component.i.payload).eq(i["payload"]),
             self.component.i.valid.eq(i["valid"]),
-            i["ready"].eq(self.component.i.ready),
+            i["ready"].eq(self.component.i.ready if can_wait(self.component.i) else 1),
             o["payload"].eq(Value.cast(self.component.o.payload)),
             o["valid"].eq(self.component.o.valid),
         ]
-        if not self.component.o.signature.always_ready:
+        if can_wait(self.component.o):
             m.d.comb += self.component.o.ready.eq(o["ready"])
         if u := self.streams.get("i_u"):
             port = self.component.i_u
@@ -90,7 +90,7 @@ class AxiStreamTop(StreamTop):
     LATENCY = 2 * Queue.latency
 
     def __init__(self, component: wiring.Component) -> None:
-        if component.o.signature.always_ready:
+        if not can_wait(component.o):
             kind = type(component).__name__
             raise InvalidInput(f"component must be able to wait with its output, not {kind}")
         super().__init__(component)

@@ -92,6 +92,7 @@ def _schedule_operations(component: PatientBlock, latency: int) -> tuple[_Schedu
                     stimuli[start + cycle]["u"] = stimuli[start + cycle].get("u", 0) | row
         stimuli[start] |= given
         checks[start + latency] |= wanted
+    checks[starts[-1] + latency]["o_overrun"] = 0
     return stimuli, checks
 
 

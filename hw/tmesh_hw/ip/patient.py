@@ -36,9 +36,12 @@ class PatientBlock(wiring.Component):
     #: that cycle too, so a vendor may put a register in between.
     has_bare_inputs = False
 
+    #: Whether `latency` holds for every vendor. The results of quicker arithmetic are then delayed.
+    has_one_latency = False
+
     def __init__(self, block: Any, operand: Any = None, result: Any = None, **ports: Any) -> None:
         self.block, self.interval = block, block.interval
-        self.latency = block.latency + Queue.latency
+        self.latency = self._count_natural_latency(None)
         i = stream.Signature(operand or block.i.payload.shape())
         o = stream.Signature(result or block.o.payload.shape())
         super().__init__({"i": In(i), "o": Out(o), **ports})
@@ -50,11 +53,15 @@ class PatientBlock(wiring.Component):
 
     def count_latency(self, platform: Any) -> int:
         """Return the latency with the arithmetic of the vendor of `platform`."""
-        if hasattr(self.block, "count_latency"):
-            return self.block.count_latency(platform) + Queue.latency
-        return self.latency + self._count_input_stages(platform)
+        return self.latency if self.has_one_latency else self._count_natural_latency(platform)
 
-    def _count_input_stages(self, platform: Any) -> int:
+    def _count_natural_latency(self, platform: Any) -> int:
+        block = self.block
+        own = block.count_latency(platform) if hasattr(block, "count_latency") else block.latency
+        return self.count_input_stages(platform) + own + Queue.latency
+
+    def count_input_stages(self, platform: Any) -> int:
+        """Count the registers between `i` and the block: 0 or 1."""
         return int(self.has_bare_inputs and vendor_of(platform).stages_bare_inputs)
 
     def count_in_flight(self, platform: Any) -> int:
@@ -77,7 +84,7 @@ class PatientBlock(wiring.Component):
         owed = Signal(range(credits + 1))
         takes = block.i.valid
         operand = self.i.payload
-        if self._count_input_stages(platform):
+        if self.count_input_stages(platform):
             takes = Signal()
             m.d.sync += block.i.valid.eq(takes)
             operand = vendor_of(platform).delay_line(m, operand, 1)
@@ -88,11 +95,12 @@ class PatientBlock(wiring.Component):
             m.d.sync += self.i.ready.eq((owed < credits) & ~since[: block.interval - 1].any())
         else:
             m.d.comb += self.i.ready.eq((owed < credits) & ~since[1 : block.interval].any())
+        padding = self.count_latency(platform) - self._count_natural_latency(platform)
         m.d.comb += [
             takes.eq(self.i.valid & self.i.ready),
             block.i.payload.eq(operand),
-            results.i.payload.eq(block.o.payload),
-            results.i.valid.eq(block.o.valid),
+            results.i.payload.eq(add_delays(m, block.o.payload, padding, reset_less=True)[-1]),
+            results.i.valid.eq(add_delays(m, block.o.valid, padding)[-1]),
         ]
         self.adapt_ports(m, platform, results.i.payload)
         return m

@@ -5,7 +5,7 @@ from typing import ClassVar
 
 import numpy as np
 from amaranth import Module, signed
-from amaranth.lib import data, stream, wiring
+from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
@@ -13,7 +13,7 @@ from tmesh.core.tensor.golden.jacobi import Spectrum
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import label_entries
-from tmesh_hw.layouts import struct
+from tmesh_hw.layouts import Vector, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.tensor.sized_lane import list_upper_triangle
 from tmesh_hw.tensor.sorted_reader import SortedReader
@@ -56,7 +56,7 @@ class WordSolver(wiring.Component, abc.ABC):
         number = reader.o.payload.number.shape()
         self.operand = struct(x=label_entries(form.f + 2, list_upper_triangle(form.n)))
         self.result = struct(
-            values=data.ArrayLayout(number, form.n),
+            values=Vector(number, form.n),
             **({"vectors": matrix(form.n, number.width)} if form.vectors else {}),
             saturated=1,
             unconverged=1,

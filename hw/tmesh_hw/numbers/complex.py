@@ -6,6 +6,7 @@ from amaranth import signed
 from amaranth.lib import data
 
 from tmesh.support.errors import InvalidInput
+from tmesh_hw.layouts import Vector
 
 
 class Complex(data.StructLayout):
@@ -20,4 +21,4 @@ class Complex(data.StructLayout):
 
 def matrix(n: int, width: int) -> data.ArrayLayout:
     """Return the layout of an n×n matrix of `Complex`, indexed ``[row][column]``."""
-    return data.ArrayLayout(data.ArrayLayout(Complex(width), n), n)
+    return Vector(Vector(Complex(width), n), n)

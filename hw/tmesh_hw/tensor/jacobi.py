@@ -4,7 +4,7 @@ import itertools
 from typing import Any
 
 from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
-from amaranth.lib import data, wiring
+from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray, saturate
@@ -12,7 +12,7 @@ from tmesh.core.tensor.commands import FRACTION, WIDTH
 from tmesh.core.tensor.golden import jacobi
 from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
-from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.layouts import Vector, pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.tensor.formats import QUAD
 from tmesh_hw.tensor.jacobi_lane import FORMAT, PAIRS, SLOTS, SUMMARY, JacobiLane
@@ -52,6 +52,8 @@ class TensorJacobi(wiring.Component):
        columns beyond a 2×2 matrix are zero.
     room: the next result may start; it then takes one cycle for each number
     idle: no matrix is inside
+    overrun: a quad or a task came earlier than these rules allow, so results may be wrong. It stays
+       high until a reset.
 
     Timing
     ------
@@ -81,6 +83,7 @@ class TensorJacobi(wiring.Component):
                 "o": Out(pulses(SOLVED)),
                 "room": In(1),
                 "idle": Out(1, init=1),
+                "overrun": Out(1),
             }
         )
 
@@ -120,7 +123,16 @@ class TensorJacobi(wiring.Component):
             self.idle.eq((inside == 0) & ~enters & ~self.i.valid),
         ]
         m.d.comb += sequencer.task.eq(task)
+        self._detect_overrun(m, task)
         return m
+
+    def _detect_overrun(self, m: Module, previous_task: Any) -> None:
+        """Raise `overrun` if the sender breaks a rule of `i`, `accepts` or `task`."""
+        changes = self.task != previous_task
+        is_early = delay_pulse(m, self.i.valid, 2)[1:].any() | delay_pulse(m, changes, 3).any()
+        is_full = delay_pulse(m, ~self.accepts, 12).all()
+        with m.If((self.i.valid & (is_early | is_full)) | (changes & ~self.idle)):
+            m.d.sync += self.overrun.eq(1)
 
     def _deal_matrices(self, m: Module, lanes: list[JacobiLane], task: Any) -> Value:
         """Give each matrix to the next lane. Return a pulse for each matrix."""
@@ -191,7 +203,7 @@ def _count_numbers(small: int, vectors: int) -> int:
 
 def _sort_columns(m: Module, is_less: Value) -> Any:
     """Return a register that lists the columns by ascending eigenvalue, from their comparisons."""
-    columns = Signal(data.ArrayLayout(2, 4), reset_less=True)
+    columns = Signal(Vector(2, 4), reset_less=True)
     with m.Switch(is_less):
         for order in itertools.permutations(range(4)):
             with m.Case(

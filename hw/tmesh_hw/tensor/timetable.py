@@ -29,6 +29,16 @@ class Timetable:
         """Return a new register that is high in each of `cycles`, none of which may be 0."""
         return copy_bit(self._m, Cat(self[cycle - 1] for cycle in cycles).any())
 
+    def detect_overrun(self, interval: int) -> Value:
+        """Return a register that rises if two pulses are less than `interval` cycles apart.
+
+        It stays high until a reset.
+        """
+        overrun = Signal()
+        with self._m.If(self[0] & self._pulses[1:interval].any()):
+            self._m.d.sync += overrun.eq(1)
+        return overrun
+
     def hold(self, cycle: int, value: Any) -> Any:
         """Return a register that loads `value` in `cycle`, and shows it from the next one."""
         return self.gather([cycle], value)[0]

@@ -6,7 +6,6 @@ import subprocess
 import sys
 
 import pytest
-from amaranth import Value
 
 from tests.hw.export.test_power_up import powered_up
 from tests.hw.ip.test_design import run
@@ -15,7 +14,7 @@ from tmesh.cli import main
 from tmesh_hw import yosys
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import convert
-from tmesh_hw.ip import bare_design, block_design
+from tmesh_hw.ip import bare_design
 from tmesh_hw.ip.block import EXPORT_VENDORS
 from tmesh_hw.ip.design import FILES
 from tmesh_hw.vendor.ecp5.export import Ecp5Export
@@ -96,25 +95,10 @@ def count_luts(folder, source, vendor):
 @pytest.mark.parametrize(("text", "vendor"), list_cases(IN_CI[:1], ON_FPGAS))
 def test_an_export_has_at_most_a_tenth_more_luts_than_its_block(text, vendor, tmp_path):
     inner = block(text).block
-    members = inner.signature.flatten(inner)
-    ports = [Value.cast(value) for path, _, value in members if path[-1] != "ready"]
-    own = count_luts(tmp_path, convert(inner, EXPORT_VENDORS[vendor], ports=ports), vendor)
+    own = count_luts(tmp_path, convert(inner, EXPORT_VENDORS[vendor]), vendor)
     exported = count_luts(tmp_path, bare_design(block(text), text, vendor=vendor).verilog, vendor)
     print(f"{text}, {vendor}: {exported} LUTs, and {own} in the block")
     assert 0 < exported <= 1.1 * own
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("design", [bare_design, block_design])
-def test_an_export_has_no_names_on_which_yosys_stops(design, tmp_path):
-    """Yosys 0.70 stops on this step's own RTLIL, which has both an array ``x`` and ``x[1]``."""
-    text = "tensor-step interval=16 f=12"
-    verilog = design(block(text), text).verilog
-    names = set(re.findall(r"^  (?:wire|reg) (?:\[\S+ )?\\?(\S+?) ?(?:;| =)", verilog, re.M))
-    arrays = {name.rpartition("[")[0] for name in names if re.search(r"\[\d+\]$", name)}
-    assert arrays
-    assert not arrays & names
-    assert count_luts(tmp_path, verilog, "portable") > 0
 
 
 @pytest.mark.slow

@@ -3,7 +3,6 @@
 from typing import Any
 
 import numpy as np
-from amaranth import Signal, Value
 from scipy.stats import unitary_group
 
 from tmesh.core.numeric import ComplexArray, IntArray, Q
@@ -23,9 +22,6 @@ SINGLE_STEPS = 10_000
 WEAK_ANGLE = 0.008
 SWAPS = 4000
 PAIRS = 100
-
-#: Yosys 0.70 can mistake bit 1 of an array ``x`` for its element ``x[1]``, and then stops.
-_SYNTHESIS = "rename -hide w:*]", "synth_ecp5 -nowidelut"
 
 _PAULIS = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
@@ -83,9 +79,7 @@ def measure_swap_error(f: int, seed: int = 0) -> float:
 def count_step(f: int) -> dict[str, int]:
     """Return the latency and the ECP5 resources of the smallest step in a user's design."""
     step = TensorStep(interval=16, f=f)
-    members = (Value.cast(value) for *_, value in step.signature.flatten(step))
-    ports = [value for value in members if isinstance(value, Signal)]  # `ready` is a constant
-    cells = count_cells(convert(step, Portable(), ports=ports), *_SYNTHESIS)
+    cells = count_cells(convert(step, Portable()), "synth_ecp5 -nowidelut")
     return {**count_resources(cells), "latency": step.latency}
 
 

@@ -3,18 +3,17 @@
 import itertools
 
 from amaranth import Value, signed
-from amaranth.lib import data
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
-from tmesh_hw.layouts import struct
+from tmesh_hw.layouts import Vector, struct
 
 #: A number in Q(2,22) plus `BIAS`, which is half an LSB. Its top 18 bits are thus already rounded.
 NUMBER = signed(MULTIPLIER_WIDTH + EXTRA_BITS)
 BIAS = 1 << EXTRA_BITS - 1
 
 #: A complex 2×2 block, and the row, column and part (1 is imaginary) of each of its numbers.
-BLOCK = data.ArrayLayout(data.ArrayLayout(data.ArrayLayout(NUMBER, 2), 2), 2)
+BLOCK = Vector(Vector(Vector(NUMBER, 2), 2), 2)
 PLACES = list(itertools.product(range(2), repeat=3))
 
 #: The sine and the versine of `tmesh.core.tensor.golden.rotation_table`.
