@@ -55,8 +55,10 @@ class Batcher(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        waiting, room = Signal.like(self.waiting), Signal.like(self.room)
-        some_waiting, some_room = Signal.like(self.count), Signal.like(self.count)
+        waiting = Signal.like(self.waiting)
+        room = Signal.like(self.room)
+        some_waiting = Signal.like(self.count)
+        some_room = Signal.like(self.count)
         m.d.sync += [
             waiting.eq(self.waiting),
             room.eq(self.room),
@@ -65,7 +67,9 @@ class Batcher(wiring.Component):
             self.count.eq(Mux(some_waiting < some_room, some_waiting, some_room)),
         ]
         # Words need some cycles from their datagram to the engine, and from the engine to `count`.
-        active, owed, age = Signal(2 * LATENCY), Signal(), Signal(range(self.linger + 1))
+        active = Signal(2 * LATENCY)
+        owed = Signal()
+        age = Signal(range(self.linger + 1))
         cannot_grow = Signal()
         m.d.sync += [
             active.eq(Cat(self.busy | self.owes, active)),

@@ -47,9 +47,12 @@ class DatagramReceiver(wiring.Component):
         m = Module()
         m.submodules.crc = check = crc.Processor(CRC32_ISO_HDLC(data_width=BEAT_BITS))
         beat, header, word = self.i.payload, self.header, self.o.payload
-        beats, words = Signal(range(HEADER_BEATS)), Signal.like(header.count)
+        beats = Signal(range(HEADER_BEATS))
+        words = Signal.like(header.count)
         # `sized`: the datagram ended where its header said.
-        heard, sized, ending = Signal(), Signal(), Signal()
+        heard = Signal()
+        sized = Signal()
+        ending = Signal()
         arrives = self.i.valid & self.i.ready
         m.d.comb += [
             self.i.ready.eq(~ending & ~self.ends),

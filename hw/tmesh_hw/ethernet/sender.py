@@ -48,7 +48,8 @@ class DatagramSender(wiring.Component):
         header, beat = self.start.payload, self.o.payload
         # Beats left in `bits` after this one, and words left in the queue.
         bits = Signal(HEADER.size, reset_less=True)
-        beats, words = Signal(range(HEADER_BEATS)), Signal.like(header.count)
+        beats = Signal(range(HEADER_BEATS))
+        words = Signal.like(header.count)
         m.d.comb += [beat.data.eq(bits), check.data.eq(bits)]
         with m.FSM():
             with m.State("IDLE"):

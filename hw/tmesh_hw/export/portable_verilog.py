@@ -75,7 +75,7 @@ _MEMORY = re.compile(
 )
 
 #: A register without a name of its own; and any register, with the first signal that it loads.
-_ANONYMOUS = re.compile(r"(?P<path>\\\S+\.)register(?P<number>(?:[$\[]\S+)? )")
+_ANONYMOUS = re.compile(r"(?P<path>\\\S+\.)register(?P<number>(?:(?:[$\[]|\.\d)\S*)? )")
 _LOAD = re.compile(r"(\\\S+ ) <= [^\\\n]*(\\\S+ )")
 
 
@@ -93,15 +93,12 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
     check_name(name)
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog {out}")
-    text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')
+    text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 1 *)", '(* keep = "true" *)')
     return add_waivers(_rewrite_memories(_name_delays(text)), WAIVED)
 
 
 def _name_delays(verilog: str) -> str:
-    """Name each anonymous register after the signal that it delays, such as ``valid_delay2``.
-
-    Amaranth cannot give these names, since they would change the routing of the boards.
-    """
+    """Name each anonymous register after the signal that it delays, such as ``valid_delay2``."""
     sources = dict(_LOAD.findall(verilog))
 
     def rename(register: re.Match[str]) -> str:
@@ -109,7 +106,7 @@ def _name_delays(verilog: str) -> str:
         while _ANONYMOUS.fullmatch(source) and source not in chain:
             chain.add(source)
             source = sources.get(source, "")
-        name = re.findall(r"[\\.]([A-Za-z]\w*)[^.]*$", source) or ["logic"]
+        name = re.findall(r"[\\.]([A-Za-z]\w*)(?:[^.]|\.\d)*$", source) or ["logic"]
         return f"{register['path']}{name[0]}_delay{len(chain)}{register['number']}"
 
     return _ANONYMOUS.sub(rename, verilog)

@@ -45,7 +45,8 @@ class CobsDecoder(wiring.Component):
         m = Module()
         i, o = self.i.payload.data, self.o.payload
         # Bytes left in the block; whether a zero precedes the next block.
-        left, zero = Signal(8), Signal()
+        left = Signal(8)
+        zero = Signal()
         m.d.sync += [self.o.valid.eq(0), o.data.eq(i), o.end.eq(0)]
         with m.If(self.i.valid):
             with m.If(i == 0):
@@ -89,9 +90,11 @@ class CobsEncoder(wiring.Component):
         m.submodules.block = memory = Memory(shape=8, depth=256, init=[])
         write, read = memory.write_port(), memory.read_port()
         i, o = self.i, self.o
-        count, sent = Signal(8), Signal(8)
+        count = Signal(8)
+        sent = Signal(8)
         # The block ends the frame; the frame ends with a zero, so an empty block must follow.
-        last, after = Signal(), Signal()
+        last = Signal()
+        after = Signal()
         zero = i.payload.data == 0
         m.d.comb += [
             write.addr.eq(count),

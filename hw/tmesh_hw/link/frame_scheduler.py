@@ -52,8 +52,11 @@ class FrameScheduler(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        due, news, rewind = Signal.like(self.due), Signal(), Signal()
-        updates, settling = Signal(), Signal(SETTLES)
+        due = Signal.like(self.due)
+        news = Signal()
+        rewind = Signal()
+        updates = Signal()
+        settling = Signal(SETTLES)
         m.d.comb += self.o.payload.eq(
             Mux(due.hello, Kind.RESET, Mux(due.again, Kind.AGAIN, Kind.DATA))
         )

@@ -124,8 +124,10 @@ class BoardLink(wiring.Component):
         it to the host, and `starts` is high when such a frame starts. The returned bit is high once
         `limit` has advanced by a quarter of the queue's size since the last report.
         """
-        told, gap = Signal(POSITION_BITS), Signal(POSITION_BITS)
-        started, freed = Signal(), Signal()
+        told = Signal(POSITION_BITS)
+        gap = Signal(POSITION_BITS)
+        started = Signal()
+        freed = Signal()
         with m.If(starts):
             m.d.sync += told.eq(limit)
         m.d.sync += [

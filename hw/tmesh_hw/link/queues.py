@@ -72,7 +72,9 @@ class CommitQueue(wiring.Component):
         memory = Memory(shape=word_layout(self.link), depth=self.depth, init=[])
         m.submodules.memory = memory
         write, read = memory.write_port(), memory.read_port()
-        taken, following, enters = Signal(self.position_bits), Signal(self.position_bits), Signal()
+        taken = Signal(self.position_bits)
+        following = Signal(self.position_bits)
+        enters = Signal()
         takes = self.o.valid & self.o.ready
         room = Signal(init=1)
         m.d.comb += [
@@ -146,14 +148,17 @@ class ReplayQueue(wiring.Component):
         memory = Memory(shape=word_layout(self.link), depth=self.depth, init=[])
         m.submodules.memory = memory
         write, read = memory.write_port(), memory.read_port()
-        written, kept = Signal(self.position_bits), Signal(self.position_bits)
+        written = Signal(self.position_bits)
+        kept = Signal(self.position_bits)
         following, settle, back, apply = Signal(self.position_bits), Signal(3), Signal(), Signal()
         takes = self.o.valid & self.o.ready
 
         # An update takes three cycles of `settle`: check and store the acknowledged position, count
         # again, and decide whether to go back. `ahead` counts from the oldest kept word to the
         # acknowledged position, then to the next word to send. `whole` counts all kept words.
-        ahead, whole, beyond = Signal(self.position_bits), Signal(self.position_bits), Signal()
+        ahead = Signal(self.position_bits)
+        whole = Signal(self.position_bits)
+        beyond = Signal()
         m.d.comb += [
             self.i.ready.eq((written ^ kept)[: self.depth.bit_length()] != self.depth),
             write.en.eq(self.i.valid & self.i.ready),

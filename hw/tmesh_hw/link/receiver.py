@@ -81,8 +81,11 @@ class FrameReceiver(wiring.Component):
         # A word and its flag have more bytes than the CRC, so the CRC is never taken for a word.
         group = self.link // 8 + 1
         assert group > frames.CRC_BYTES
-        count, heard, begun = Signal(range(max(group, HEADER))), Signal(), Signal()
-        header, bits = self.header.as_value(), Signal(8 * group, reset_less=True)
+        count = Signal(range(max(group, HEADER)))
+        heard = Signal()
+        begun = Signal()
+        header = self.header.as_value()
+        bits = Signal(8 * group, reset_less=True)
         m.d.comb += self.o.payload.eq(bits)
         m.d.sync += self.o.valid.eq(0)
         with m.If(self.o.valid):

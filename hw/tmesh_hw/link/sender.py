@@ -52,7 +52,8 @@ class FrameSender(wiring.Component):
         wiring.connect(m, leaving.o, wiring.flipped(self.o))
         group, max_words = self.link // 8 + 1, frames.words_per_frame(self.link)
         bits = Signal(8 * max(group, HEADER), reset_less=True)
-        left, words = Signal(range(max(group, HEADER) + 1)), Signal(range(max_words + 1))
+        left = Signal(range(max(group, HEADER) + 1))
+        words = Signal(range(max_words + 1))
         # A register, because words leave the queue's memory late in the cycle.
         word = Signal(self.i.payload.shape(), reset_less=True)
         m.d.sync += word.eq(self.i.payload)

@@ -64,7 +64,9 @@ class SessionReceiver(wiring.Component):
         # Two stages: properties of the header, then what they mean for a word or for the frame.
         # The next frame cannot overwrite the header in these two cycles, because its first byte is
         # a COBS code, which `CobsDecoder` removes.
-        word, ends, bad = Signal(), Signal(), Signal()
+        word = Signal()
+        ends = Signal()
+        bad = Signal()
         belongs, is_next, is_later, word_came = Signal(), Signal(), Signal(), Signal()
         distance = (header.position - self.expected)[:POSITION_BITS].as_signed()
         m.d.sync += [

@@ -49,7 +49,8 @@ class UartReceiver(wiring.Component):
         line = Signal(init=1)
         m.submodules.synchroniser = FFSynchronizer(self.rx, line, init=1)
         # Samples that are left of a byte: the start bit, data, the stop bit.
-        clock, left = Signal(range(self.divisor)), Signal(range(1 + _BITS))
+        clock = Signal(range(self.divisor))
+        left = Signal(range(1 + _BITS))
         m.d.sync += self.o.valid.eq(0)
         with m.If(left == 0):
             m.d.sync += clock.eq(self.divisor // 2 - 1)
@@ -87,7 +88,8 @@ class UartTransmitter(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        clock, left = Signal(range(self.divisor)), Signal(range(1 + _BITS))
+        clock = Signal(range(self.divisor))
+        left = Signal(range(1 + _BITS))
         later = Signal(_BITS - 1)
         ends = clock == 0
         m.d.comb += self.i.ready.eq((left == 0) | ((left == 1) & ends))

@@ -45,7 +45,9 @@ class Cluster(wiring.Component):
         super().__init__({"i": In(i), "o": Out(o), "awake": In(1, init=1)})
 
     def elaborate(self, platform: Any) -> Module:
-        m, o, hop = Module(), Signal.like(self.o), self._hop
+        m = Module()
+        o = Signal.like(self.o)
+        hop = self._hop
         pipeline, is_gated = self._pipeline, hop and vendor_of(platform).stops_idle_links
         m.submodules.pipeline = DomainRenamer("links")(pipeline) if is_gated else pipeline
         m.submodules.slots = slots = self._slots
@@ -82,7 +84,8 @@ class Cluster(wiring.Component):
         A rise of `awake` adds a clock edge, which an empty pipeline does not notice.
         """
         m.domains.links = links = ClockDomain(local=True)
-        resets, feed = ResetSignal(), Signal.like(self.i.feed, reset_less=True)
+        resets = ResetSignal()
+        feed = Signal.like(self.i.feed, reset_less=True)
         m.d.comb += [links.clk.eq(ClockSignal() & (self.awake | resets)), links.rst.eq(resets)]
         m.d.links += feed.eq(self.i.feed)
         with m.If(resets):

@@ -46,7 +46,8 @@ class DeepMemory(wiring.Component):
         super().__init__({"write": In(write), "address": In(address), "value": Out(width)})
 
     def elaborate(self, platform: Any) -> Module:
-        m, write = Module(), Signal.like(self.write, reset_less=True)
+        m = Module()
+        write = Signal.like(self.write, reset_less=True)
         m.d.sync += write.eq(self.write)
         with m.If(~self.write.valid):
             m.d.sync += write.address.eq(self.address)

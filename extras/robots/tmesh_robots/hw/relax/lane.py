@@ -60,7 +60,9 @@ class Lane(wiring.Component):
         m = Module()
         m.submodules.mac = mac = RowResidual(compact=self._compact)
         m.submodules.kronecker = kronecker = RowSums(compact=self._compact)
-        flow, loads_shift, unloads = Dataflow(m, platform), Signal(), Signal()
+        flow = Dataflow(m, platform)
+        loads_shift = Signal()
+        unloads = Signal()
         loads = add_delays(m, self.loads, 1, reset_less=True, keep=1)[-1]  # to limit fan-out
         flow.drive(mac.shift_time, [(loads_shift, flow.enter(loads)[0])])
         flow.drive(self.latency, [(unloads, flow.enter(self.unloads, shared=True)[0])])

@@ -171,7 +171,8 @@ class LinkPipeline(wiring.Component):
             ]
         for lane, following in itertools.pairwise(lanes):
             m.d.comb += [lane.i_motion.eq(following.o_motion), lane.i_sums.eq(following.o_sums)]
-        flow, sums = Dataflow(m, platform), Signal(formats.SUMS)
+        flow = Dataflow(m, platform)
+        sums = Signal(formats.SUMS)
         for name in formats.MOTION.members:
             time = RowResidual.shift_time if name in RowResidual.late_members else 0
             flow.drive(time, [(lanes[-1].i_motion[name], flow.enter(motion[name])[0])])

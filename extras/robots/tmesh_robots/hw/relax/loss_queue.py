@@ -51,7 +51,8 @@ class LossQueue(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m, values = Module(), self.i["values"]
         m.submodules.queue = queue = Queue(values.shape(), depth=_LINKS * self._cluster_lanes)
-        owed, cluster = Signal(range(_LINKS * self._lanes)), Signal(range(len(values)))
+        owed = Signal(range(_LINKS * self._lanes))
+        cluster = Signal(range(len(values)))
         pays = Signal()
         m.d.comb += [
             queue.i.payload.eq(values),

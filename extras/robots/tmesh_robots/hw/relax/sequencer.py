@@ -73,10 +73,12 @@ class Sequencer(wiring.Component):
         )
 
     def elaborate(self, platform: Any) -> Module:
-        m, moves = Module(), Signal()
+        m = Module()
+        moves = Signal()
         m.submodules.entry = entry = StreamRegister(ORDER, every=3)
         wiring.connect(m, wiring.flipped(self.i), entry.i)
-        kind, sweep = self.order.kind, Signal(SWEEP, reset_less=True)
+        kind = self.order.kind
+        sweep = Signal(SWEEP, reset_less=True)
         m.d.comb += [
             self.order.eq(entry.o.payload),
             entry.o.ready.eq(self.takes),
@@ -106,7 +108,9 @@ class Sequencer(wiring.Component):
 
     def _count_slots(self, m: Module, moves: Value) -> None:
         """Drive `read` and `write` with all slots of the sweep, after the pulse `moves`."""
-        read, write, is_moving = self.read, Signal.like(self.write), Signal()
+        read = self.read
+        write = Signal.like(self.write)
+        is_moving = Signal()
         movers = self._config.relax_movers
         mover_bits, lane_bits = exact_log2(movers), exact_log2(self._config.relax_lanes)
         body, peeks = read.slot[lane_bits:], self.takes & self.order.kind.READ_SLOTS

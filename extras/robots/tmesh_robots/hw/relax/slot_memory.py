@@ -85,7 +85,9 @@ class SlotMemory(wiring.Component):
         )
 
     def elaborate(self, platform: Any) -> Module:
-        m, state, end = Module(), self.state, Signal(END)
+        m = Module()
+        state = self.state
+        end = Signal(END)
         written = add_delays(m, self.write.state, 1, reset_less=True)[-1]
         m.d.comb += [*assign(end, written.pose), end.silenced.eq(written.silenced)]
         ends = self._add_memory(m, "ends", end, self.pair, "ends")
@@ -173,7 +175,8 @@ class SlotMemory(wiring.Component):
         m.submodules[f"recent{side}"] = recent = Memory(shape=entry, depth=self._lanes, init=[])
         write, read = recent.write_port(), recent.read_port(domain="comb")
         lane = push.slots.radios[side][: len(write.addr)]
-        forwarded, forwards = Signal(MOMENTUM_BITS, reset_less=True), Signal(reset_less=True)
+        forwarded = Signal(MOMENTUM_BITS, reset_less=True)
+        forwards = Signal(reset_less=True)
         m.d.comb += [
             write.addr.eq(self._delay_push(m, side, lane, 2)),
             write.data.eq(Cat(newest, self._delay_feeling(m, side, 2))),
