@@ -27,7 +27,8 @@ class Queue(wiring.Component):
     ----------
     shape: shape of the payload.
     depth: entries of the memory; the queue holds one fewer.
-    in_luts: whether to forbid a block RAM, which synthesis picks if a register follows `o`.
+    in_luts: whether to forbid a block RAM, which synthesis picks if a register follows `o`. A
+       vendor without LUT memory ignores it.
 
     Members
     -------
@@ -38,7 +39,7 @@ class Queue(wiring.Component):
     latency = interval = 1
 
     def __init__(self, shape: ShapeLike, *, depth: int = 16, in_luts: bool = False) -> None:
-        self._attributes = {"ram_style": "distributed"} if in_luts else {}
+        self._in_luts = in_luts
         self.depth = check_choice("depth", depth, DEPTHS)
         super().__init__(
             {
@@ -68,9 +69,11 @@ class Queue(wiring.Component):
             for name, moves in (("into", enters), ("out_of", leaves))
         )
         size = -(-len(i) // count)
+        in_luts = self._in_luts and vendor_of(platform).has_lut_memory
+        attributes = {"ram_style": "distributed"} if in_luts else {}
         for n in range(count):
             part = slice(n * size, (n + 1) * size)
-            memory = Memory(shape=len(i[part]), depth=self.depth, init=[], attrs=self._attributes)
+            memory = Memory(shape=len(i[part]), depth=self.depth, init=[], attrs=attributes)
             m.submodules[f"part{n}"] = memory
             write, read = memory.write_port(), memory.read_port(domain="comb")
             m.d.comb += [

@@ -102,6 +102,13 @@ def test_amaranth_converts_a_block_without_a_name_on_which_yosys_stops(name):
     assert not re.findall(r"^ *wire .*\]$", text, re.MULTILINE)
 
 
+@pytest.mark.slow
+def test_a_solver_demands_lut_memory_only_of_a_family_that_has_it():
+    for board, has_lut_memory in (Ecp5Board, True), (Ice40Board, False):
+        text = rtlil.convert(BLOCKS["Jacobi"](), platform=board(), emit_src=False)
+        assert ('"distributed"' in text) == has_lut_memory
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("board", [Ecp5Board, Ice40Board])
 @pytest.mark.parametrize("name", BLOCKS)
