@@ -103,6 +103,7 @@ def read_ecp5_models():
 def simulate(block, vendor, operands, operator_rows, words, folder):
     """Run the Verilog bench, and return its events as (kind, cycle, value)."""
     text = portable_verilog(convert(block, vendor), TOP, TOP)
+    text = re.sub(r"\(\* ram_style .* \*\)", "", text)  # Icarus takes none before a ROM's function
     (folder / "block.sv").write_text(text + (read_ecp5_models() if vendor.library else ""), "utf-8")
     u_port = getattr(block, "i_u", None)
     stimuli = {"operands": (operands, block.i), "rows": (operator_rows, u_port)}
