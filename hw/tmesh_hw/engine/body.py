@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import INTEGER
-from tmesh_hw.layouts import word_layout
+from tmesh_hw.layouts import Vector, word_layout
 from tmesh_hw.vendor import vendor_of
 
 
@@ -48,7 +48,7 @@ class BodyReader(wiring.Component):
                 "complete": Out(1),
                 "whole": Out(1),
                 "fits": Out(1),
-                "integers": Out(data.ArrayLayout(signed(config.f + 2), longest)),
+                "integers": Out(Vector(signed(config.f + 2), longest)),
             }
         )
 
@@ -66,7 +66,9 @@ class BodyReader(wiring.Component):
         f, i = self.config.f, self.i
         word = i.payload.data
         integers = [word[n : n + INTEGER] for n in range(0, self.config.link, INTEGER)]
-        came, left, takes = Signal(), Signal(self.start.words.shape()), Signal()
+        came = Signal()
+        left = Signal(self.start.words.shape())
+        takes = Signal()
         m.d.comb += [
             i.ready.eq(self.reads),
             takes.eq(i.valid & self.reads),

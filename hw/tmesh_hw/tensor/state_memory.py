@@ -4,12 +4,12 @@ from typing import Any
 
 from amaranth import Cat, Module, Signal
 from amaranth.hdl import ShapeLike
-from amaranth.lib import data, wiring
+from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.wide_memory import WideMemory
-from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.layouts import Vector, pulses, struct
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.timetable import copy_bit
@@ -44,10 +44,10 @@ class StateMemory(wiring.Component):
     ) -> None:
         self._is_held = is_held
         self._depth, self._in_flight = depth, in_flight
-        address, pair = range(depth), data.ArrayLayout(shape, 2)
+        address, pair = range(depth), Vector(shape, 2)
         super().__init__(
             {
-                "steps": In(pulses(data.ArrayLayout(address, 2))),
+                "steps": In(pulses(Vector(address, 2))),
                 "operands": Out(pulses(pair)),
                 "results": In(pulses(pair)),
                 "finished": Out(1),

@@ -4,7 +4,7 @@ from typing import Any
 
 import numpy as np
 from amaranth import Cat, Module, Mux, Signal, Value, signed
-from amaranth.lib import data, wiring
+from amaranth.lib import wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
@@ -13,7 +13,7 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS, WIDTH
 from tmesh.core.tensor.golden import weigh
 from tmesh.core.tensor.golden.weigh import COMPARED, RESIDUAL_BITS, SKIPPED
-from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.layouts import Vector, pulses, struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.accumulator import SUMS, Accumulator
@@ -108,7 +108,7 @@ class TensorWeigh(wiring.Component):
     def _square_differences(self, m: Module, qubits: Timetable, links: Timetable) -> Value:
         """Send each qubit's three differences to the accumulator. Return a flag for each."""
         own, carried = self.i.payload.own, self.i.payload.carried
-        differences = Signal(data.ArrayLayout(signed(WIDTH + 1), AXES), reset_less=True)
+        differences = Signal(Vector(signed(WIDTH + 1), AXES), reset_less=True)
         with m.If(self.i.valid):
             for difference, place in zip(differences, COMPARED, strict=True):
                 m.d.sync += difference.eq(carried[place] - own[place])
