@@ -75,7 +75,8 @@ class Queue(wiring.Component):
             part = slice(n * size, (n + 1) * size)
             memory = Memory(shape=len(i[part]), depth=self.depth, init=[], attrs=attributes)
             m.submodules[f"part{n}"] = memory
-            write, read = memory.write_port(), memory.read_port(domain="comb")
+            write = memory.write_port()
+            read = memory.read_port(domain="comb")
             m.d.comb += [
                 write.addr.eq(into[n]),
                 write.data.eq(i[part]),

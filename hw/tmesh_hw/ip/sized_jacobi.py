@@ -90,8 +90,10 @@ class SizedJacobiBlock(WordSolver):
 
     def _deal_matrices(self, m: Module, lanes: list[SizedLane]) -> Value:
         """Write each matrix into a slot of the next lane. Return a pulse after each matrix."""
-        entry, turn = Signal.like(lanes[0].i.payload, reset_less=True), Signal(len(lanes), init=1)
-        index, slot = Signal.like(entry.index), Signal.like(entry.slot)
+        entry = Signal.like(lanes[0].i.payload, reset_less=True)
+        turn = Signal(len(lanes), init=1)
+        index = Signal.like(entry.index)
+        slot = Signal.like(entry.slot)
         takes, is_last = self.i.valid & self.i.ready, index == self.form.n**2 - 1
         with m.If(takes):
             m.d.sync += index.eq(Mux(is_last, 0, index + 1))

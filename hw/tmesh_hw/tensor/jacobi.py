@@ -181,11 +181,14 @@ class TensorJacobi(wiring.Component):
         m.d.comb += tag.eq(Cat(place, is_last, summary.saturated, source.lane))
         tags = add_delays(m, tag, JacobiLane.READ_LATENCY + 2, reset_less=True)
         columns, slot = _sort_columns(m, summary.is_less), add_delays(m, source.slot, 1)[-1]
-        address, wanted = Signal.like(lanes[0].address, reset_less=True), tags[1].place
+        address = Signal.like(lanes[0].address, reset_less=True)
+        wanted = tags[1].place
         m.d.sync += address.eq(Cat(columns[wanted[:2]], wanted[2:], slot))
         m.d.comb += [lane.address.eq(address) for lane in lanes]
 
-        arrived, is_kept, result = tags[-1], Signal(), Signal(SOLVED, reset_less=True)
+        arrived = tags[-1]
+        is_kept = Signal()
+        result = Signal(SOLVED, reset_less=True)
         number = Array(lane.number for lane in lanes)[arrived.lane]
         m.d.sync += [
             is_kept.eq(~tags[-2].saturated & ~(task.small & tags[-2].place[1])),

@@ -58,7 +58,9 @@ class JacobiLane(LaneDatapath):
     def _load_matrices(self, m: Module, control: Any) -> tuple[Value, Value]:
         """Return the next number for the bank `input`, and whether a matrix enters in this pass."""
         m.submodules.waiting = waiting = Queue(QUAD, in_luts=True)
-        has_matrix, entering, takes = Signal(), Signal(), Signal()
+        has_matrix = Signal()
+        entering = Signal()
+        takes = Signal()
         quad = Signal(QUAD, reset_less=True, attrs={"keep": 1})
         m.d.sync += [
             waiting.i.valid.eq(self.i.valid),
@@ -81,7 +83,8 @@ class JacobiLane(LaneDatapath):
         row = control.row
         leaving, ends = self._follow_results(m, control, entering)
         m.submodules.results = results = BlockMemory(width=FORMAT.width, depth=SLOTS * PLACES)
-        slot, write = Signal(range(SLOTS)), Signal.like(results.write, reset_less=True)
+        slot = Signal(range(SLOTS))
+        write = Signal.like(results.write, reset_less=True)
         m.d.sync += [
             slot.eq(slot + ends[1]),
             write.eq(Cat(row.place, slot, word[:-1], row.store & leaving)),
@@ -94,7 +97,8 @@ class JacobiLane(LaneDatapath):
 
         m.submodules.summaries = summaries = Queue(SUMMARY, depth=SLOTS, in_luts=True)
         wiring.connect(m, summaries.o, wiring.flipped(self.o))
-        summary, value = Signal(SUMMARY), write.value.as_signed()
+        summary = Signal(SUMMARY)
+        value = write.value.as_signed()
         arrives = add_delays(m, row.value & leaving.replicate(4), 2)
         # The sign of a difference is one carry chain; a comparison would become two.
         earlier = (hold(m, value, arrives[1][i]) for i in range(3))

@@ -92,7 +92,9 @@ class LaneDatapath(wiring.Component, abc.ABC):
         row, programs = control.row, self._microcode.programs
         # Bit k says that a matrix entered k passes ago.
         ages = [program.claim // program.interval for program in programs]
-        entered, is_due, leaving = Signal(max(ages) + 1), Signal(), Signal()
+        entered = Signal(max(ages) + 1)
+        is_due = Signal()
+        leaving = Signal()
         with m.If(row.wrap | ~control.runs):
             m.d.sync += entered.eq(Mux(control.runs, Cat(entering, entered), 0))
         m.d.comb += is_due.eq(Array(entered[age] for age in ages)[control.task.as_value()])

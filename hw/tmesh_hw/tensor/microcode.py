@@ -115,8 +115,11 @@ class JacobiSequencer(wiring.Component):
             width=layout.size, depth=len(table), table=table, dense=True
         )
         starts = [0, *itertools.accumulate(program.interval for program in microcode.programs)]
-        first, penultimate, address = (Signal.like(rom.address, reset_less=True) for _ in range(3))
-        task, is_last = self.task.as_value(), Signal()
+        first = Signal.like(rom.address, reset_less=True)
+        penultimate = Signal.like(rom.address, reset_less=True)
+        address = Signal.like(rom.address, reset_less=True)
+        task = self.task.as_value()
+        is_last = Signal()
         m.d.sync += [
             first.eq(Array(starts[:-1])[task]),
             penultimate.eq(Array(start - 2 for start in starts[1:])[task]),
@@ -126,10 +129,8 @@ class JacobiSequencer(wiring.Component):
         m.d.comb += rom.address.eq(address)
 
         row = add_delays(m, data.View(layout, rom.value), 1, reset_less=True)[-1]
-        control, passes = (
-            Signal.like(self.o, reset_less=True),
-            Signal(range(max(microcode.depths.values()))),
-        )
+        control = Signal.like(self.o, reset_less=True)
+        passes = Signal(range(max(microcode.depths.values())))
         m.d.sync += [
             passes.eq(passes + (row.wrap & control.runs)),
             control.row.eq(row),

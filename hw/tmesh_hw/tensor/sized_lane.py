@@ -115,7 +115,9 @@ class SizedLane(LaneDatapath):
             width=len(entry.number), depth=self._slots << len(entry.index), dense=True
         )
         write = Signal.like(matrices.write, reset_less=True, attrs={"keep": 1})
-        waiting, has_matrix, entering = Signal(range(self._slots + 1)), Signal(), Signal()
+        waiting = Signal(range(self._slots + 1))
+        has_matrix = Signal()
+        entering = Signal()
         index = Signal.like(entry.index, reset_less=True)
         slot = Signal.like(entry.slot, init=self._slots - 1)
         enters = control.row.admit & has_matrix
@@ -136,7 +138,8 @@ class SizedLane(LaneDatapath):
         m.submodules.results = results = BlockMemory(
             width=self.word.shape().size, depth=self._slots << self._place.size, dense=True
         )
-        slot, write = Signal(range(self._slots)), Signal.like(results.write, reset_less=True)
+        slot = Signal(range(self._slots))
+        write = Signal.like(results.write, reset_less=True)
         # The microcode's own field is only as wide as its largest place.
         place = Signal(self._place)
         flagged = Cat(

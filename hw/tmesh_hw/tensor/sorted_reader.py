@@ -100,7 +100,9 @@ class SortedReader(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m, n = Module(), self._n
         position = Signal(struct(lane=range(self._lanes), slot=range(self._store.slots)))
-        starts, is_busy, reading = Signal(), Signal(), Signal()
+        starts = Signal()
+        is_busy = Signal()
+        reading = Signal()
         has_result = self._count_results(m, starts)
         m.d.comb += starts.eq(has_result & ~is_busy)
         since = delay_pulse(m, starts, n + self._fetch + self._SORTING)
@@ -144,8 +146,9 @@ class SortedReader(wiring.Component):
 
     def _count_results(self, m: Module, starts: Value) -> Value:
         """Return a register that tells whether the lane whose turn it is has a result."""
-        counts = [Signal(range(self._store.slots + 1)) for _ in range(self._lanes)]
-        turn, has_result = Signal(self._lanes, init=1), Signal()
+        counts = [Signal(range(self._store.slots + 1), name="count") for _ in range(self._lanes)]
+        turn = Signal(self._lanes, init=1)
+        has_result = Signal()
         with m.If(starts):
             m.d.sync += turn.eq(turn.rotate_left(1))
         for count, solved, is_next in zip(counts, self.solved, turn, strict=True):
@@ -156,8 +159,11 @@ class SortedReader(wiring.Component):
     def _walk_result(self, m: Module, advances: Value) -> tuple[Value, Value, Value, Value]:
         """Return the rank of the next number's column, its line, and if it is zero or the last."""
         n, vectors = self._n, self._store.form.vectors
-        rank, row = Signal(range(n)), Signal(range(n))
-        is_imaginary, in_vectors, is_last = Signal(), Signal(), Signal()
+        rank = Signal(range(n))
+        row = Signal(range(n))
+        is_imaginary = Signal()
+        in_vectors = Signal()
+        is_last = Signal()
         with m.If(advances):
             with m.If(is_last):
                 m.d.sync += is_last.eq(0)
@@ -187,9 +193,12 @@ class SortedReader(wiring.Component):
         n = self._n
         value, *earlier = add_delays(m, word.number.as_signed(), n - 1, reset_less=True)
         # The sign of a difference is one carry chain; a comparison would become two.
-        follows, is_present = Signal(n - 1, reset_less=True), Signal(n - 1, reset_less=True)
-        rank, column = Signal(range(n), reset_less=True), Signal(range(n), reset_less=True)
-        inserts, saturated = Signal(), Signal(reset_less=True)
+        follows = Signal(n - 1, reset_less=True)
+        is_present = Signal(n - 1, reset_less=True)
+        rank = Signal(range(n), reset_less=True)
+        column = Signal(range(n), reset_less=True)
+        inserts = Signal()
+        saturated = Signal(reset_less=True)
         m.d.sync += [
             follows.eq(Cat(~(value - each)[-1] for each in earlier)),
             is_present.eq(Mux(since[0], 0, Cat(1, is_present))),

@@ -14,10 +14,13 @@ from amaranth.lib.fifo import SyncFIFO
 from amaranth.sim import Simulator
 from amaranth.vendor import LatticeECP5Platform, LatticeICE40Platform
 
+from tests.hw.ip.test_parameter_limits import REQUIRED, spell_block
 from tmesh.support.errors import InvalidInput
-from tmesh_hw import streams, tensor
+from tmesh_hw import catalogue, streams, tensor
+from tmesh_hw.export import convert
 from tmesh_hw.export.bare_top import BareTop
 from tmesh_hw.export.word_packets import WordPackets
+from tmesh_hw.vendor import Portable
 
 #: The smallest form of each block.
 BLOCKS = {
@@ -29,6 +32,10 @@ BLOCKS = {
     "ParallelJacobi": lambda: streams.ParallelJacobi(n=2),
     "TensorJacobi": lambda: tensor.TensorJacobi(lanes=1),
 }
+
+#: A wire with a name on which Yosys stops, or with one that tells a waveform's reader nothing.
+UNFIT_NAME = re.compile(r"^ *wire .*(?:\]|\\\$(?:signal|like|signature).*)$", re.MULTILINE)
+
 PACED = tensor.TensorKronecker, tensor.TensorMac, tensor.TensorStep
 
 
@@ -96,10 +103,17 @@ async def pulse(ctx, signal, cycles=1):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", BLOCKS)
-def test_amaranth_converts_a_block_without_a_name_on_which_yosys_stops(name):
+def test_amaranth_converts_a_block_without_an_unfit_name(name):
     text = rtlil.convert(BLOCKS[name](), emit_src=False)
     assert re.search(r"^ *wire .*\\o__valid$", text, re.MULTILINE)
-    assert not re.findall(r"^ *wire .*\]$", text, re.MULTILINE)
+    assert not UNFIT_NAME.findall(text)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", REQUIRED)
+def test_a_further_block_has_fit_names_too(name):
+    block = catalogue.block(spell_block(name, REQUIRED[name]))
+    assert not UNFIT_NAME.findall(convert(block, Portable()))
 
 
 @pytest.mark.slow

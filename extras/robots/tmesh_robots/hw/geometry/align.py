@@ -49,13 +49,15 @@ class Align(wiring.Component):
         m.submodules.covariance = covariance = self._covariance
         m.submodules.solver = solver = self._solver
         # A set enters the solver only with a place in `rests`, so `solved` always has room.
-        rest, solution = Signal.like(covariance.o.payload.rest), Signal.like(solver.o.payload)
+        rest = Signal.like(covariance.o.payload.rest)
+        solution = Signal.like(solver.o.payload)
         depth = 1 + (1 << int(self.latency / self.interval + 1).bit_length())
         m.submodules.rests = rests = SyncFIFOBuffered(width=rest.shape().size, depth=depth)
         m.submodules.solved = solved = SyncFIFOBuffered(width=solution.shape().size, depth=depth)
         wiring.connect(m, wiring.flipped(self.i), moments.i)
         wiring.connect(m, moments.o, covariance.i)
-        result, loads = Signal.like(self.o.payload, reset_less=True), solved.r_rdy & ~self.o.valid
+        result = Signal.like(self.o.payload, reset_less=True)
+        loads = solved.r_rdy & ~self.o.valid
         m.d.comb += [
             solver.i.payload.eq(covariance.o.payload.entries),
             solver.i.valid.eq(covariance.o.valid & rests.w_rdy),

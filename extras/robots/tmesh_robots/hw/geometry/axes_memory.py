@@ -57,7 +57,8 @@ class AxesMemory(wiring.Component):
         for port, read in enumerate(self.read):
             # The tags are read a cycle before the values, since they select many distant bits.
             early, late = add_delays(m, self.address[port], 1, reset_less=True)
-            tags, values = Signal(2), []
+            tags = Signal(2)
+            values = []
             for bank, store in enumerate(stores):
                 tag = add_copy(f"tags{bank}_{port}", store, store.tags[1 - bank] ^ bank, early)
                 values.append(add_copy(f"values{bank}_{port}", store, store.value, late))

@@ -42,7 +42,8 @@ class Covariance(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m, vendor = Module(), vendor_of(platform)
         f, fraction, sums = self._format.f, self._format.fraction, self.i.payload
-        result, busy = Signal.like(self.o.payload, reset_less=True), Signal()
+        result = Signal.like(self.o.payload, reset_less=True)
+        busy = Signal()
         # Entry k is chosen k + 1 cycles after the start.
         age = delay_pulse(m, self.i.valid & ~busy, self.latency - 1)
         turns = age[1:10]

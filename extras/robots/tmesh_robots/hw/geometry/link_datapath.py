@@ -7,7 +7,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.packets import AXES
-from tmesh_hw.layouts import pulses
+from tmesh_hw.layouts import Vector, pulses
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
 from tmesh_robots.hw.geometry.axes_memory import AxesMemory
@@ -18,7 +18,7 @@ from tmesh_robots.hw.geometry.rotation_matrix import RotationMatrix
 
 def link_layout(f: int, agents: int) -> data.StructLayout:
     """Return the layout of a link: two agents, and the quaternion from the second's frame."""
-    pair = data.ArrayLayout(range(agents), 2)
+    pair = Vector(range(agents), 2)
     return data.StructLayout({"agents": pair, "rotation": numbers(f, 4)})
 
 
@@ -70,7 +70,7 @@ class LinkDatapath(wiring.Component):
         m.d.comb += [rotation.rotation.eq(link.rotation), self.axes.eq(memory.read[0].value)]
         overflow = rotation.overflow | self.bad_weights
         overflow = vendor.delay_line(m, overflow, mixed - rotation.latency)
-        writes = [Signal.like(write, reset_less=True) for write in memory.write]
+        writes = [Signal.like(write, name="write", reset_less=True) for write in memory.write]
         sweeping = vendor.duplicate_register(m, self.busy, AXES + 1, name="sweeping")
         for axis, step in enumerate(self._steps):
             m.submodules[f"step{axis}"] = vendor.gate_in_simulation(step, self.busy)

@@ -45,8 +45,10 @@ class LinkMemory(wiring.Component):
         m.submodules.words = memory = BlockMemory(width=width, depth=self._depth)
         m.submodules.queue = queue = Queue(self.o.payload.shape())
         wiring.connect(m, queue.o, wiring.flipped(self.o))
-        address, last = (Signal.like(self.start.payload, reset_less=True) for _ in range(2))
-        running, has_room = Signal(), Signal()
+        address = Signal.like(self.start.payload, reset_less=True)
+        last = Signal.like(self.start.payload, reset_less=True)
+        running = Signal()
+        has_room = Signal()
         reads = running & has_room
         # The memory never stalls, so the queue keeps room for the words on their way.
         m.d.sync += has_room.eq(queue.level < queue.depth - _READ_LATENCY - 4)

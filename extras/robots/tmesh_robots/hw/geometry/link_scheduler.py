@@ -6,7 +6,7 @@ from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import pulses
+from tmesh_hw.layouts import Vector, pulses
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 
@@ -37,7 +37,8 @@ class GossipScheduler(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         # The stages are `fetched`, `coming` and `due`. Each group of registers has its own enable.
-        stages, must_wait = Signal(3), Signal()
+        stages = Signal(3)
+        must_wait = Signal()
         copies = vendor_of(platform).duplicate_register(m, ~must_wait, 4, name="moves", init=1)
         moves, links_move, masks_move, history_moves = copies
         fetched = hold(m, self.i.payload, links_move)
@@ -56,9 +57,7 @@ class GossipScheduler(wiring.Component):
             m.d.sync += unfinished.eq(Mux(launches, Cat(1, unfinished), unfinished[1:]))
 
         # Bit k of a link's mask says that it shares an agent with the link k + 1 places before it.
-        history = Signal(
-            data.ArrayLayout(fetched.agents.shape(), len(unfinished) + 1), reset_less=True
-        )
+        history = Signal(Vector(fetched.agents.shape(), len(unfinished) + 1), reset_less=True)
         with m.If(history_moves & stages[0]):
             m.d.sync += history.eq(Cat(fetched.agents, history))
         shares = Cat(Cat(a == b for a in fetched.agents for b in old).any() for old in history)

@@ -7,6 +7,7 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh_hw.layouts import Vector
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
@@ -17,7 +18,7 @@ from tmesh_robots.hw.geometry.formats import numbers
 
 def sums_layout(f: int) -> data.StructLayout:
     """Return the layout of a set's sums: Σ w b aᵀ by rows, unrounded, and the two centroids."""
-    joint, point = data.ArrayLayout(signed(3 * f + 4), 9), numbers(f, 3)
+    joint, point = Vector(signed(3 * f + 4), 9), numbers(f, 3)
     return data.StructLayout({"joint": joint, "centroid_a": point, "centroid_b": point})
 
 
@@ -49,7 +50,8 @@ class Moments(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, f, vendor, sums = Module(), self._f, vendor_of(platform), self.o.payload
-        pair, closed = Signal.like(self.i.payload, reset_less=True), Signal()
+        pair = Signal.like(self.i.payload, reset_less=True)
+        closed = Signal()
         takes, weight = self.i.valid & self.i.ready, self.i.payload.weight
         age, interval = delay_pulse(m, takes, self.latency - 1), self._fold**2
         m.d.comb += self.i.ready.eq(~closed & ~age[1:interval].any())
@@ -79,7 +81,7 @@ class Moments(wiring.Component):
         wa, wb = ([vendor.multiply(m, pair.weight, x) for x in point] for point in (a, b))
         rows, columns = list_turns(1 + MULTIPLY_LATENCY)
         for centroid, terms, due in ((sums.centroid_a, wa, rows), (sums.centroid_b, wb, columns)):
-            totals = accumulate(terms, data.ArrayLayout(signed(2 * f + 2), 3), due[0])
+            totals = accumulate(terms, Vector(signed(2 * f + 2), 3), due[0])
             for mean, total in zip(centroid, totals, strict=True):
                 m.d.comb += mean.eq(vendor.delay_line(m, round_shift(total, f), 1))
         terms, a = [], [vendor.delay_line(m, x, MULTIPLY_LATENCY) for x in a]

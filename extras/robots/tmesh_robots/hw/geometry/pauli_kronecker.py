@@ -3,9 +3,10 @@
 from typing import Any
 
 from amaranth import Module, signed
-from amaranth.lib import data, wiring
+from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh_hw.layouts import Vector
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 from tmesh_robots.hw.geometry.folding import pick
@@ -15,9 +16,9 @@ from tmesh_robots.hw.geometry.formats import numbers
 OTHER_AXES = ((1, 2), (2, 0), (0, 1))
 
 
-def joint_layout(f: int, rows: int) -> data.ArrayLayout:
+def joint_layout(f: int, rows: int) -> Vector:
     """Return the layout of the exact products uᵢ vⱼ and uⱼ vᵢ, for `rows` of `OTHER_AXES`."""
-    return data.ArrayLayout(data.ArrayLayout(signed(2 * f + 4), 2), rows)
+    return Vector(Vector(signed(2 * f + 4), 2), rows)
 
 
 class PauliKronecker(wiring.Component):

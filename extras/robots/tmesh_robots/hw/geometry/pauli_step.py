@@ -89,7 +89,8 @@ class PauliStep(wiring.Component):
         ]
 
         a, b = delay(a, mixed - turned), delay(Cat(pick(turns[0], self.b)), returned, self.new_b)
-        new_a, new_b = Signal.like(self.new_a), Signal.like(self.new_b)
+        new_a = Signal.like(self.new_a)
+        new_b = Signal.like(self.new_b)
         a_overflow = narrow(m, new_a, [a[k] + mix.product[k] for k in rows])
         b_overflow = narrow(m, new_b, [b[k] - back.product[k] for k in rows])
         # Each flag comes late in its cycle, so it passes a register before it joins the others.

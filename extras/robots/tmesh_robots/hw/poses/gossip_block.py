@@ -85,7 +85,8 @@ class GossipBlock(wiring.Component):
         # An entry for each result. Without `read` or `sweep`, the unit has no part in it.
         kinds = data.StructLayout({"read": 1, "sweep": 1, "refused": 1})
         m.submodules.owed = owed = Queue(kinds, depth=16)
-        valid, kind = Signal(), sweeps.i.payload.kind
+        valid = Signal()
+        kind = sweeps.i.payload.kind
         m.d.comb += [
             valid.eq(self._is_valid(operand)),
             *(kind[command.name].eq(operand.command == command) for command in COMMANDS),

@@ -100,8 +100,10 @@ class RegistrationBlock(wiring.Component):
         their rounding. Scaling them would need their sum in advance, so the last ones give way.
         """
         pair, one = self.i.payload, self._one
-        left, count = Signal(range(-4 * one, one + 1), init=one), Signal(range(one), init=1)
-        missed, weight = left - pair.weight, Signal(self.f + 2)
+        left = Signal(range(-4 * one, one + 1), init=one)
+        count = Signal(range(one), init=1)
+        missed = left - pair.weight
+        weight = Signal(self.f + 2)
         m.d.comb += weight.eq(Mux(left < 0, 0, Mux(pair.last | (missed < 0), left, pair.weight)))
         with m.If(takes & pair.last):
             m.d.sync += [left.eq(one), count.eq(1)]

@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks import Queue
-from tmesh_hw.layouts import struct
+from tmesh_hw.layouts import Vector, struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
@@ -57,7 +57,7 @@ def feed_layout(config: CoreConfig) -> data.StructLayout:
         ends_link=1,
         lever_shifts=formats.LEVER_SHIFTS,
         row=formats.ROW,
-        noise=data.ArrayLayout(formats.NOISE, count_cluster_lanes(config)),
+        noise=Vector(formats.NOISE, count_cluster_lanes(config)),
         levers=formats.LEVERS,
         narrowing=LinkForces.narrowing,
         measures=1,
@@ -88,7 +88,7 @@ class LinkPipeline(wiring.Component):
             {
                 "i": In(feed_layout(config)),
                 "pair": Out(slots_layout(config)),
-                "ends": In(data.ArrayLayout(formats.END, 2)),
+                "ends": In(Vector(formats.END, 2)),
                 "biases": In(vector(PLACE_BITS, 2)),
                 "push": Out(push_layout(config)),
                 "forces": Out(formats.FORCES),
@@ -104,7 +104,8 @@ class LinkPipeline(wiring.Component):
         m.submodules.shifts = shifts = Queue(formats.LEVER_SHIFTS, depth=32)
         m.submodules.kept = kept = Queue(_KEPT, depth=16 * self._lanes, in_luts=True)
         issues = delay_pulse(m, i.issues, row_lag - 1)
-        unloads, reads_kept = delay_pulse(m, i.ends_link, row_lag + Lane.latency), Signal()
+        unloads = delay_pulse(m, i.ends_link, row_lag + Lane.latency)
+        reads_kept = Signal()
         early = delay_pulse(m, unloads[-2], self._lanes)[: self._lanes]
         m.d.sync += reads_kept.eq(early.any())
         m.d.comb += [
@@ -128,11 +129,9 @@ class LinkPipeline(wiring.Component):
 
     def _spread(self, m: Module, link: Any, begins: Value) -> Any:
         """Return the slots of `link` in one lane after another, from the cycle after `begins`."""
-        slots, lane, valid = (
-            Signal(slots_layout(self._config)),
-            Signal(range(self._lanes)),
-            Signal(),
-        )
+        slots = Signal(slots_layout(self._config))
+        lane = Signal(range(self._lanes))
+        valid = Signal()
         m.d.sync += [
             lane.eq(Mux(begins, 0, lane + 1)),
             valid.eq(begins | (valid & (lane != self._lanes - 1))),

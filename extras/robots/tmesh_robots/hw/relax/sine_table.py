@@ -53,7 +53,8 @@ class SineTable(wiring.Component):
 
         # The angle to the nearer axis. The diagonal lies just beyond the table.
         within, octant = self.i[:-2], self.i[-3:]
-        index, is_diagonal = Signal(range(_OCTANT), reset_less=True), within == _OCTANT
+        index = Signal(range(_OCTANT), reset_less=True)
+        is_diagonal = within == _OCTANT
         m.d.sync += index.eq(Mux(octant[0], -within, within))
         m.d.comb += rests.address.eq(index)
         group = add_delays(m, index[_FINE_BITS:], 1, reset_less=True)[-1]

@@ -8,7 +8,7 @@ from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh_hw.layouts import struct
+from tmesh_hw.layouts import Vector, struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_robots.hw.relax.formats import (
@@ -73,7 +73,7 @@ class SlotMemory(wiring.Component):
         super().__init__(
             {
                 "pair": In(slots_layout(config)),
-                "ends": Out(data.ArrayLayout(END, 2)),
+                "ends": Out(Vector(END, 2)),
                 "biases": Out(vector(PLACE_BITS, 2)),
                 "push": In(push_layout(config)),
                 "forces": In(FORCES),
@@ -173,7 +173,8 @@ class SlotMemory(wiring.Component):
         """Return the `stored` momentum of a radio, or the `newest` one from the link before."""
         push, entry = self.push, struct(momentum=MOMENTUM_BITS, is_new=1)
         m.submodules[f"recent{side}"] = recent = Memory(shape=entry, depth=self._lanes, init=[])
-        write, read = recent.write_port(), recent.read_port(domain="comb")
+        write = recent.write_port()
+        read = recent.read_port(domain="comb")
         lane = push.slots.radios[side][: len(write.addr)]
         forwarded = Signal(MOMENTUM_BITS, reset_less=True)
         forwards = Signal(reset_less=True)

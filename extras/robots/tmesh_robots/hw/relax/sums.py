@@ -62,7 +62,8 @@ class RowSums(wiring.Component):
 
         outputs = [*self.o.force, *self.o.moments, self.o.pull, self.o.loss]
         for output, term in zip(outputs, terms, strict=True):
-            earlier, total = Signal(output.shape(), reset_less=True), Signal(output.shape())
+            earlier = Signal(output.shape(), reset_less=True)
+            total = Signal(output.shape())
             m.d.comb += [total.eq(earlier + term), output.eq(total)]
             m.d.sync += earlier.eq(total)
             with m.If(clearing):
