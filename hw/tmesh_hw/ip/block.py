@@ -17,11 +17,13 @@ from tmesh_hw.ip.routed import name_form
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.ip.testbench import write_testbench
 from tmesh_hw.ip.word_solver import WordSolver
-from tmesh_hw.vendor import Portable, StandardCells, Vendor
+from tmesh_hw.vendor import Ice40, Portable, StandardCells, Vendor
 from tmesh_hw.vendor.ecp5.export import Ecp5Export
 
 #: The choices of ``tmesh verilog --vendor``.
-EXPORT_VENDORS = {vendor.name: vendor for vendor in (Portable(), Ecp5Export(), StandardCells())}
+EXPORT_VENDORS = {
+    vendor.name: vendor for vendor in (Portable(), Ecp5Export(), Ice40(), StandardCells())
+}
 
 #: An instance of a vendor's cell.
 _MACRO = re.compile(r"^ +(MULT18X18D|DP16KD) ", re.MULTILINE)
@@ -67,8 +69,8 @@ def block_design(
        chosen size has 32 bits by default, and always sends its flags in a word.
     hertz: the clock rate for the timing constraints.
     flag_word: send one-bit fields in an extra word of TDATA, instead of in TUSER.
-    vendor: "portable" for any chip, "ecp5" for that family's multipliers and memories, or "cells"
-       for the arithmetic of an ASIC.
+    vendor: "portable", "ecp5" for that family's multipliers and memories, "ice40" for a family
+       without LUT memory, or "cells" for the arithmetic of an ASIC.
     """
     platform = find_vendor(vendor)
     packets = wrap_in_packets(component, beat, flag_word)

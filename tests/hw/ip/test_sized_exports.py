@@ -46,7 +46,7 @@ PAGE = (ROOT / "docs/measured-core.md").read_text("utf-8")
         (["tensor-jacobi n=2", "--beat=48"], "beat must be 0 or one of"),
         (
             ["tensor-partial-trace", "--vendor=x"],
-            "vendor must be 'portable', 'ecp5' or 'cells', not 'x'",
+            "vendor must be 'portable', 'ecp5', 'ice40' or 'cells', not 'x'",
         ),
         (["--vendor=ecp5"], "vendor: only a block has one"),
     ],

@@ -15,8 +15,9 @@ from amaranth.sim import Simulator
 from amaranth.vendor import LatticeECP5Platform, LatticeICE40Platform
 
 from tests.hw.ip.test_parameter_limits import REQUIRED, spell_block
+from tmesh.cli import main
 from tmesh.support.errors import InvalidInput
-from tmesh_hw import catalogue, streams, tensor
+from tmesh_hw import catalogue, streams, tensor, yosys
 from tmesh_hw.export import convert
 from tmesh_hw.export.bare_top import BareTop
 from tmesh_hw.export.word_packets import WordPackets
@@ -121,6 +122,14 @@ def test_a_solver_demands_lut_memory_only_of_a_family_that_has_it():
     for board, has_lut_memory in (Ecp5Board, True), (Ice40Board, False):
         text = rtlil.convert(BLOCKS["Jacobi"](), platform=board(), emit_src=False)
         assert ('"distributed"' in text) == has_lut_memory
+
+
+@pytest.mark.slow
+def test_yosys_maps_the_memories_of_a_solver_that_is_exported_for_an_ice40(tmp_path):
+    options = "--vendor=ice40", "--name=mine", f"--folder={tmp_path}"
+    assert main(["verilog", "tensor-jacobi n=2 f=8 vectors=false", *options]) == 0
+    passes = f"read_verilog {tmp_path / 'mine.v'}", "synth_ice40 -run :map_ffram"
+    assert "SB_RAM40_4K" in yosys.run("", *passes, "tee -q -o {out} stat")
 
 
 @pytest.mark.long
