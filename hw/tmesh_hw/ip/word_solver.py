@@ -11,10 +11,12 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.jacobi import Spectrum
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import label_entries
 from tmesh_hw.layouts import Vector, struct
 from tmesh_hw.numbers import matrix
+from tmesh_hw.tensor.operator_register import check_numbers
 from tmesh_hw.tensor.sized_lane import list_upper_triangle
 from tmesh_hw.tensor.sorted_reader import SortedReader
 
@@ -82,7 +84,10 @@ class WordSolver(wiring.Component, abc.ABC):
         return x
 
     def model(self, operands: IntArray) -> IntArray:
-        """Return a row with the numbers on `o` for each row of `operands`."""
+        """Return a row with the numbers on `o` for each row of `operands` (m, n²)."""
+        operands = check_numbers("operands", operands, self.form.f + 2, (self.form.n**2,))
+        if operands.ndim != 2:
+            raise InvalidInput(f"operands must have one row for each matrix, not {operands.shape}")
         spectrum = self.solve_matrices(self.unpack_operands(operands))
         columns = [spectrum.values]
         if spectrum.vectors is not None:

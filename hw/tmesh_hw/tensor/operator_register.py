@@ -47,20 +47,22 @@ def check_operator(u: npt.ArrayLike | None, fmt: Format) -> IntArray:
     """Return a copy of `u` (4, 4, 2), or the identity. Raises `InvalidInput` for a misfit."""
     if u is None:
         return algebra.identity(4, fmt.f)
-    array = check_numbers("u", u, 4, 4, 2)
+    array = check_numbers("u", u, fmt.width, (4, 4, 2))
     if array.ndim != 3:
         raise InvalidInput(f"u must be one operator (4, 4, 2), not {array.shape}")
-    limit = 1 << fmt.width - 1
-    misfits = array[(array < -limit) | (array >= limit)]
-    if len(misfits):
-        raise InvalidInput(f"u must have numbers from {-limit} to {limit - 1}, not {misfits[0]}")
     return array.copy()
 
 
-def check_numbers(name: str, value: object, *shape: int) -> IntArray:
-    """Return `value` as an int64 array whose last axes have `shape`."""
+def check_numbers(name: str, value: object, width: int, shape: tuple[int, ...]) -> IntArray:
+    """Return `value` as an int64 array of signed `width`-bit numbers, with last axes of `shape`."""
     form = f" (..., {', '.join(map(str, shape))}) in units of 2^-f"
     array = checks.integers(name, value, form)
     if array.shape[-len(shape) :] != shape:
         raise InvalidInput(f"{name} must be integers{form}, not {array.dtype} {array.shape}")
+    limit = 1 << width - 1
+    misfits = array[(array < -limit) | (array >= limit)]
+    if len(misfits):
+        raise InvalidInput(
+            f"{name} must have numbers from {-limit} to {limit - 1}, not {misfits[0]}"
+        )
     return array

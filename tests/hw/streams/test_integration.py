@@ -277,3 +277,23 @@ def test_the_flag_of_a_clipped_matrix_does_not_survive_a_reset():
 def test_a_gate_that_does_not_fit_is_refused(kind, u, error):
     with pytest.raises(InvalidInput, match=error):
         kind(f=10, u=u)
+
+
+GATE, QUBIT = np.zeros((4, 4, 2), int), [512, 512, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("name", "operands", "error"),
+    [
+        ("Step", (GATE, QUBIT, [2048, 0, 0, 0]), "b must have numbers from -2048 to 2047"),
+        ("Kronecker", ([-2049, 0, 0, 0], QUBIT), "a must have numbers from -2048 to 2047"),
+        ("Mac", (GATE, GATE + 2048), "x must have numbers from -2048 to 2047"),
+        ("PartialTrace", ([2**26] * 12,), "y must have numbers from -67108864 to 67108863"),
+        ("Jacobi", ([[0.5, 0, 0, 0.5]],), "operands must be integers"),
+        ("Jacobi", ([[64]],), r"operands must be integers \(\.\.\., 4\)"),
+        ("Jacobi", ([64, 0, 0, 64],), "operands must have one row for each matrix"),
+    ],
+)
+def test_a_model_refuses_operands_that_its_port_cannot_carry(name, operands, error):
+    with pytest.raises(InvalidInput, match=error):
+        BLOCKS[name]().model(*operands)
