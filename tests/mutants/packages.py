@@ -235,6 +235,8 @@ def _stage(name: str) -> Path:
         "do_not_mutate": list(package.spared),
         "also_copy": ["docs", "extras", "conftest.py"],
         "disable_mutation_types": ["string"],
+        # mutmut runs pytest twice in one process, where it cannot rewrite Hypothesis again.
+        "pytest_add_cli_args": ["--assert=plain"],
         "pytest_add_cli_args_test_selection": selection,
         "timeout_multiplier": 4.0,
     }
