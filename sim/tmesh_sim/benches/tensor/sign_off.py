@@ -19,7 +19,7 @@ FLOORS = {"line": 97, "branch": 97, "toggle": 95, "functional": 100}
 
 #: Verilator's flags. It counts no toggles of memories or signals beyond 256 bits, or of the wires
 #: that Yosys only numbers.
-FLAGS = "--assert", "--coverage-line", "--coverage-toggle"
+FLAGS = "--assert", "--coverage-line", "--coverage-branch", "--coverage-toggle"
 
 #: The titles of the table of coverage, and the file in which a run leaves its row.
 TITLES = "| engine | lines, % | without waivers, % | branches, % | toggles, % | points hit |"
