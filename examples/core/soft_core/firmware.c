@@ -54,7 +54,10 @@ static int32_t read_cycles(void) {
 static void run(uint8_t command, uint32_t argument, const int32_t *numbers, uint32_t quads) {
   engine_send(ENGINE, packet, engine_pack(packet, command, 0, argument, numbers, quads));
   __asm__ volatile(".insn r 0x0B, 4, 4, x0, x0, x0"); /* waitirq of the PicoRV32 */
-  engine_receive(ENGINE, reply, sizeof reply);
+  if (engine_receive(ENGINE, reply, sizeof reply) > sizeof reply) {
+    print("the reply does not fit its buffer", NULL, 0);
+    __builtin_trap();
+  }
   if (reply[0] != ENGINE_STATUS_OK) {
     print("refused with the status", (int32_t[]){reply[0]}, 1);
     __builtin_trap();

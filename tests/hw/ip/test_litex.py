@@ -178,3 +178,35 @@ def test_the_c_driver_gets_its_own_replies_on_any_bus_and_after_any_restart(bus,
         for death in "123":
             run(tmp_path, "./a.out", death, **pipes)
             assert run(tmp_path, "./a.out", **pipes).stderr == "12345670"
+
+
+#: Two source files send a packet each to both of two engines. Every engine has unfinished packets.
+TWO_FILES = {
+    "other.c": """
+#include "e.h"
+void send(volatile uint32_t *engine) { e_send(engine, (uint8_t[4]){0}, 4); }
+""",
+    "main.c": """
+#include "e.h"
+void send(volatile uint32_t *engine);
+int main(void) {
+  volatile uint32_t engines[2][32] = {0};
+  for (int n = 0; n < 2; n++) {
+    engines[n][E_QUEUES / 4] = 0xFF;
+    e_send(engines[n], (uint8_t[4]){0}, 4);
+    engines[n][E_UNFINISHED / 4] = 1;
+  }
+  /* A reset would wait for ever until QUEUES is 0. */
+  for (int n = 0; n < 4; n++) send(engines[n % 2]);
+}
+""",
+}
+
+
+def test_the_c_driver_keeps_pending_packets_of_other_engines_and_files(tmp_path, monkeypatch):
+    monkeypatch.setattr(package, "Engine", Echo)
+    package.write("ecpix5-tensor", tmp_path, "e", mailbox=True)
+    for name, text in TWO_FILES.items():
+        (tmp_path / name).write_text(text, "utf-8")
+    run(tmp_path, "gcc", "-Wall", "-Wextra", "-Werror", *TWO_FILES)
+    run(tmp_path, "./a.out")
