@@ -1,8 +1,10 @@
 """A CORDIC unit, pipelined or iterative, that rotates vectors or finds their length and angle."""
 
+import functools
+from collections.abc import Callable
 from typing import Any
 
-from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
+from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
@@ -11,6 +13,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import cordic
 from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat, WideCordicFormat
 from tmesh.support import checks
+from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.vendor import vendor_of
 
 
@@ -130,17 +133,17 @@ class Cordic(wiring.Component):
 
     @staticmethod
     def _micro_rotate(
-        m: Module, state: data.View, shift: ValueLike, angle: ValueLike, platform: Any
+        m: Module, state: data.View, shift: Callable[[Value], Value], angle: Value, platform: Any
     ) -> dict[str, Any]:
         """Build one CORDIC iteration, which turns the vector (x, y) in `state` by ±`angle`.
 
-        `angle` is the fixed-point value of atan(2^−`shift`). Returns the next state's fields by
-        name: x, y, the angle accumulator z, and the control flags.
+        `shift` divides a word by 2^n, and `angle` is the fixed-point value of atan(2^−n). Returns
+        the next state's fields by name: x, y, the angle accumulator z, and the control flags.
         """
         x_sign, y_sign, z_sign = state.positive
         vendor = vendor_of(platform)
         # The highest bit that a shift drops becomes a carry: rounding costs no cell.
-        x, y = (Cat(C(0, 1), word).as_signed() >> shift for word in (state.x, state.y))
+        x, y = (shift(Cat(C(0, 1), word).as_signed()) for word in (state.x, state.y))
         turned_y = vendor.add_subtract(m, state.y, x[1:], y_sign, half=x[0], inverted=True)
         z = vendor.add_subtract(m, state.z, Cat(angle, C(0, 1)), z_sign)
         return {
@@ -214,36 +217,43 @@ class Cordic(wiring.Component):
             m.d.sync += [state[name].eq(value) for name, value in self._fold(taken).items()]
         for n, angle in enumerate(self.format.angles):
             after = self._create_state(f"turned{n}")
-            turned = self._micro_rotate(m, state, n, C(angle, self.format.angle), platform)
+            shift = functools.partial(Value.__rshift__, other=n)
+            turned = self._micro_rotate(m, state, shift, C(angle, self.format.angle), platform)
             with m.If(advance):
                 m.d.sync += [after[name].eq(value) for name, value in turned.items()]
             state = after
         m.d.comb += self.o.payload.eq(self._compensate_gain(m, state, advance))
 
     def _add_iteration(self, m: Module, platform: Any) -> None:
-        count = Signal(range(self.latency))
+        # The operation's cycle, one-hot: a shift by a binary count takes twice the logic levels.
+        cycle = Signal(self.latency)
+        turns = cycle[1 : 1 + self.format.iterations]
+        is_turning = Signal()
         busy = Signal()
         state = self._create_state("state")
-        done = self.latency - 1
         m.d.comb += [
-            self.o.valid.eq(busy & (count == done)),
+            self.o.valid.eq(cycle[-1]),
             self.i.ready.eq(~busy | (self.o.valid & self.o.ready)),
-            self.o.payload.eq(self._compensate_gain(m, state, count != done)),
+            self.o.payload.eq(self._compensate_gain(m, state, ~self.o.valid)),
         ]
-        turn = Signal.like(count)
-        m.d.comb += turn.eq(count - 1)
-        angle = Array(C(angle, self.format.angle) for angle in self.format.angles)[turn]
-        with m.If(busy & (count != done)):
-            m.d.sync += count.eq(count + 1)
-        with m.If(count == 0):
+
+        def shift(word: Value) -> Value:
+            return onehot_mux(turns, [word >> n for n in range(len(turns))]).as_signed()
+
+        angle = onehot_mux(turns, [C(angle, self.format.angle) for angle in self.format.angles])
+        m.d.sync += cycle.eq(Cat(self.i.valid & self.i.ready, cycle))
+        with m.If(self.o.valid & ~self.o.ready):
+            m.d.sync += cycle[-1].eq(1)
+        m.d.sync += is_turning.eq(cycle[0] | (is_turning & ~turns[-1]))
+        with m.If(cycle[0]):
             m.d.sync += [state[name].eq(value) for name, value in self._fold(state).items()]
-        with m.Elif(turn < self.format.iterations):
-            turned = self._micro_rotate(m, state, turn, angle, platform)
+        with m.Elif(is_turning):
+            turned = self._micro_rotate(m, state, shift, angle, platform)
             m.d.sync += [state[name].eq(value) for name, value in turned.items()]
         with m.If(self.o.valid & self.o.ready):
             m.d.sync += busy.eq(0)
         with m.If(self.i.valid & self.i.ready):
-            m.d.sync += [busy.eq(1), count.eq(0)]
+            m.d.sync += busy.eq(1)
             m.d.sync += [state[name].eq(value) for name, value in self._read_input().items()]
 
 
