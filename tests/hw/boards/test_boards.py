@@ -76,7 +76,7 @@ def test_the_loop_makes_the_clock(name: str) -> None:
     compared = board.platform().default_clk_frequency / loop["CLKI_DIV"]
     oscillator = compared * loop["CLKFB_DIV"] * loop["CLKOP_DIV"]
     made = oscillator / loop.get("CLKOS_DIV", loop["CLKOP_DIV"])
-    assert 10e6 <= compared <= 400e6
+    assert 10e6 < compared <= 400e6
     assert 400e6 <= oscillator <= 800e6
     assert made == board.config.clock_hz
 
