@@ -18,10 +18,10 @@ from tmesh.core.tensor.golden.weigh import RESIDUAL_BITS
 from tmesh_hw.blocks import Queue
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
-from tmesh_hw.tensor.accumulator import Accumulator
 from tmesh_hw.tensor.formats import quads
-from tmesh_hw.tensor.purify import TensorPurify
-from tmesh_hw.tensor.weigh import WEIGHED, TensorWeigh
+from tmesh_hw.tensor.shared.accumulator import Accumulator
+from tmesh_hw.tensor.shared.purify import TensorPurify
+from tmesh_hw.tensor.shared.weigh import WEIGHED, TensorWeigh
 from tmesh_sim.payload_rows import rows
 
 #: The depth of the queues, and the bits of a measured latency.

@@ -11,8 +11,8 @@ from amaranth.lib import data
 from tests.proofs.hazards import choose_constant, plant_fault
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
-from tmesh_hw.tensor.scheduler import StepScheduler
-from tmesh_hw.tensor.state_memory import StateMemory
+from tmesh_hw.tensor.shared.scheduler import StepScheduler
+from tmesh_hw.tensor.wide.state_memory import StateMemory
 from tmesh_sim.solver import proven
 
 #: The scheduler only compares addresses, so one state is watched, and one stands for all others.
@@ -22,7 +22,7 @@ STATES, WINDOW = 2, 3
 @pytest.fixture(autouse=True)
 def _split_the_window(monkeypatch: pytest.MonkeyPatch) -> None:
     """A real window spans several groups of comparators."""
-    monkeypatch.setattr("tmesh_hw.tensor.scheduler._GROUP", 2)
+    monkeypatch.setattr("tmesh_hw.tensor.shared.scheduler._GROUP", 2)
 
 
 class Steps(Elaboratable):

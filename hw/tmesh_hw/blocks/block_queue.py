@@ -22,6 +22,7 @@ class BlockQueue(wiring.Component):
     ----------
     shape: shape of the payload.
     depth: the payloads that it holds at least; a power of two from 8 to 16,384.
+    ahead: the depth of the short queue, 8 or 16. Only 16 keeps the full rate.
 
     Members
     -------
@@ -30,14 +31,15 @@ class BlockQueue(wiring.Component):
 
     latency, interval = 2 + BlockMemory.latency + Queue.latency, 1
 
-    def __init__(self, shape: ShapeLike, *, depth: int) -> None:
+    def __init__(self, shape: ShapeLike, *, depth: int, ahead: int = 16) -> None:
+        self._ahead = check_choice("ahead", ahead, (8, 16))
         self.depth = check_choice("depth", depth, [1 << bits for bits in range(3, 15)])
         super().__init__({"i": In(stream.Signature(shape)), "o": Out(stream.Signature(shape))})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.words = memory = BlockMemory(width=len(Cat(self.i.payload)), depth=self.depth)
-        m.submodules.ahead = ahead = Queue(self.o.payload.shape())
+        m.submodules.ahead = ahead = Queue(self.o.payload.shape(), depth=self._ahead)
         wiring.connect(m, ahead.o, wiring.flipped(self.o))
         into = Signal(range(self.depth))
         out_of = Signal(range(self.depth))

@@ -65,19 +65,18 @@ def list_25f_strips() -> list[Strip]:
     A step runs from left to right along the top, and the eigensolver lies below its end::
 
         row 13  multipliers   swap | Kronecker |     T     |   Y   | normalise, entropy
-        row 25  RAMs          operators        | states |                 purify
-        row 37  RAMs          packets          | links | microcode | eigensolver
+        row 25  RAMs          operators     | states      |                   purify
+        row 37  RAMs          packets       | links       |              eigensolver
     """
     return [
-        Strip(r"\.swap\.", 13, 4, 9),
-        Strip(r"\.kronecker\.", 13, 13, 18),
-        Strip(r"\.mac\.", 13, 22, 60),
-        Strip(r"\.(normalise|spectra|accumulator)\.", 13, 61, 65),
+        Strip(r"\.swap\.", 13, 4, 6),
+        Strip(r"\.kronecker\.", 13, 13, 13),
+        Strip(r"\.mac\.", 13, 15, 56),
+        Strip(r"\.(normalise|spectra|accumulator)\.", 13, 58, 65),
         Strip(r"\.purifier\.", 25, 55, 66),
         Strip(r"\.operators\.", 25, 4, 19),
-        Strip(r"\.states\.", 25, 22, 39),
-        Strip(r"\.links\.", 37, 22, 28),
-        Strip(r"\.sequencer\.", 37, 33, 39),
-        Strip(r"\.jacobi\.", 37, 42, 66),
-        Strip("", 37, 4, 17),
+        Strip(r"\.memory\.(states|scratch)", 25, 22, 42),
+        Strip(r"\.links\.", 37, 26, 35),
+        Strip(r"\.jacobi\.", 37, 55, 66),
+        Strip("", 37, 4, 19),
     ]

@@ -1,5 +1,6 @@
 """The engine's performance counters, of cycles and saturations."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Module, Signal
@@ -9,12 +10,13 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa.packets import INTEGER, Counter
 from tmesh_hw.numbers.onehot_mux import onehot_mux
 
-#: The counters that have a register. All others read as 0.
-COUNTED = Counter.CYCLES, Counter.SATURATIONS
-
 
 class Counters(wiring.Component):
-    """The engine's 64-bit performance counters, one for each of `COUNTED`.
+    """The engine's 64-bit performance counters.
+
+    Parameters
+    ----------
+    counted: the counters that have a register. All others read as 0.
 
     Members
     -------
@@ -24,8 +26,9 @@ class Counters(wiring.Component):
     count: the selected counter's value, two cycles later
     """
 
-    def __init__(self) -> None:
-        events = data.StructLayout({counter.name: 1 for counter in COUNTED})
+    def __init__(self, counted: Sequence[Counter]) -> None:
+        self.counted = counted
+        events = data.StructLayout({counter.name: 1 for counter in counted})
         super().__init__(
             {
                 "events": In(events),
@@ -40,7 +43,7 @@ class Counters(wiring.Component):
         reset = Signal(init=1)
         counts, chosen = [], []
         m.d.sync += reset.eq(self.reset)
-        for counter in COUNTED:
+        for counter in self.counted:
             name = counter.name.lower()
             count = Signal(2 * INTEGER, name=name, reset_less=True)
             # Two registers before a wide sum, since the events are far from it.

@@ -22,6 +22,7 @@ class ReplyWriter(wiring.Component):
     ----------
     link: bits of an output word.
     results: bits of each result integer, or 0 if there are no long replies.
+    depth: that of its queue of words, 8 or 16.
 
     Members
     -------
@@ -30,8 +31,8 @@ class ReplyWriter(wiring.Component):
     o: stream of words of `link` bits
     """
 
-    def __init__(self, *, link: int, results: int = 0) -> None:
-        self.link, self.results = link, results
+    def __init__(self, *, link: int, results: int = 0, depth: int = 16) -> None:
+        self.link, self.results, self._depth = link, results, depth
         integers = Vector(signed(max(1, results)), packets.RESULTS)
         layout = data.StructLayout({"reply": reply_layout(), "long": 1, "results": integers})
         super().__init__(
@@ -47,7 +48,7 @@ class ReplyWriter(wiring.Component):
         short = -(-i.reply.as_value().shape().width // self.link)
         longer = packets.RESULTS // each if width else 0
         bits = Signal(short * self.link, reset_less=True)
-        m.submodules.queue = queue = Queue(self.o.payload.shape())
+        m.submodules.queue = queue = Queue(self.o.payload.shape(), depth=self._depth)
         wiring.connect(m, queue.o, wiring.flipped(self.o))
         # Words left of the reply itself, with flags for one and none; then words left in all.
         first = Signal(range(short + 1))

@@ -1,8 +1,12 @@
-"""The tensor engine's unit: the gossip step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†), and the eigensolver.
+"""The blocks of the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†), the eigensolver, and the engines' units.
 
-Start with `unit`, which wires the four blocks: `kronecker`, `mac`, `partial_trace` and `jacobi`.
-The blocks never stall. Each takes a pulse with its operands, and gives one with its result a fixed
-number of cycles later. Their arithmetic is a `Dataflow`, and their control a `Timetable`.
+Start with the four blocks: `kronecker`, `mac`, `partial_trace` and `jacobi`. They never stall. Each
+takes a pulse with its operands, and gives one with its result a fixed number of cycles later. Their
+arithmetic is a `Dataflow`, and their control a `Timetable`.
+
+- `wide` puts these blocks between memories of quads. It is the unit of the large engine.
+- `narrow` has the same four blocks for one number a cycle. It is the unit of the small engine.
+- `shared` has the parts of both units that do not depend on that width.
 """
 
 from .jacobi import TensorJacobi
@@ -10,7 +14,6 @@ from .kronecker import TensorKronecker
 from .mac import TensorMac, stream_rows
 from .partial_trace import TensorPartialTrace
 from .step import TensorStep
-from .unit import TensorUnit
 
 __all__ = [
     "TensorJacobi",
@@ -18,6 +21,5 @@ __all__ = [
     "TensorMac",
     "TensorPartialTrace",
     "TensorStep",
-    "TensorUnit",
     "stream_rows",
 ]

@@ -180,7 +180,7 @@ class TensorJacobi(wiring.Component):
         tag = Signal(struct(place=place.shape(), last=1, saturated=1, lane=position.lane.shape()))
         m.d.comb += tag.eq(Cat(place, is_last, summary.saturated, source.lane))
         tags = add_delays(m, tag, JacobiLane.READ_LATENCY + 2, reset_less=True)
-        columns, slot = _sort_columns(m, summary.is_less), add_delays(m, source.slot, 1)[-1]
+        columns, slot = sort_columns(m, summary.is_less), add_delays(m, source.slot, 1)[-1]
         address = Signal.like(lanes[0].address, reset_less=True)
         wanted = tags[1].place
         m.d.sync += address.eq(Cat(columns[wanted[:2]], wanted[2:], slot))
@@ -204,7 +204,7 @@ def _count_numbers(small: int, vectors: int) -> int:
     return (16 if small else PLACES) if vectors else 4
 
 
-def _sort_columns(m: Module, is_less: Value) -> Any:
+def sort_columns(m: Module, is_less: Value) -> Any:
     """Return a register that lists the columns by ascending eigenvalue, from their comparisons."""
     columns = Signal(Vector(2, 4), reset_less=True)
     with m.Switch(is_less):

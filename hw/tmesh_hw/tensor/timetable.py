@@ -86,6 +86,21 @@ class Timetable:
         self._m.d.comb += chosen.eq(Array(Value.cast(options[index]) for index in used)[select])
         return chosen
 
+    def spell(self, first: int, *tables: tuple[ValueLike, Sequence[int]]) -> Value:
+        """Return a register that is ``table[k]`` in the cycle ``first + k``, and otherwise zero.
+
+        Each table comes with a bit that enables it, which must be stable a cycle ahead.
+        """
+        register = Signal(max(max(table) for _, table in tables).bit_length(), name="spelled")
+        for place, bit in enumerate(register):
+            terms = (
+                Cat(self[first + k - 1] for k, n in enumerate(table) if n >> place & 1).any()
+                & is_on
+                for is_on, table in tables
+            )
+            self._m.d.sync += bit.eq(Cat(terms).any())
+        return register
+
     def accumulate(self, cycles: Sequence[int], flag: ValueLike) -> Value:
         """Return a register that tells, after the last of `cycles`, if `flag` was high in any."""
         seen = Signal(reset_less=True)

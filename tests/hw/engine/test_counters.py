@@ -6,12 +6,14 @@ from amaranth.hdl import Fragment
 from amaranth.sim import Simulator
 
 from tmesh.core.isa.packets import INTEGER, Counter
-from tmesh_hw.engine.counters import COUNTED, Counters
+from tmesh_hw.engine.counters import Counters
+
+COUNTED = Counter.CYCLES, Counter.SATURATIONS
 
 
 def test_each_counter_carries_through_all_its_bits() -> None:
     """Each is set to 2ⁿ − 1 and counts once, for every n."""
-    dut = Counters()
+    dut = Counters(COUNTED)
     fragment = Fragment.get(dut, None)
     registers = {
         signal.name: signal

@@ -6,7 +6,7 @@ from amaranth import Module, Signal, Value
 from tmesh_hw.export import convert
 from tmesh_hw.ip.soc import PARTS
 from tmesh_hw.tensor.formats import QUAD
-from tmesh_hw.tensor.state_memory import StateMemory
+from tmesh_hw.tensor.wide.state_memory import StateMemory
 from tmesh_hw.vendor import Xilinx
 from tmesh_lab.fpga import xilinx
 

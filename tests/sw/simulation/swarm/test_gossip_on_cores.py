@@ -12,10 +12,10 @@ from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
-from tmesh_hw.tensor.entropy import SpectrumWriter
 from tmesh_hw.tensor.normalise import TensorNormalise
-from tmesh_hw.tensor.purify import TensorPurify
-from tmesh_hw.tensor.weigh import TensorWeigh
+from tmesh_hw.tensor.shared.purify import TensorPurify
+from tmesh_hw.tensor.shared.weigh import TensorWeigh
+from tmesh_hw.tensor.wide.spectrum_writer import SpectrumWriter
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")

@@ -143,6 +143,13 @@ class Chip(NamedTuple):
                     f"this call needs {size:,} {contents}, and the engine has room for {room:,}"
                 )
 
+    def require_frames(self) -> None:
+        """Raise `CapacityExceeded` if the engine was built without the commands for frames."""
+        if not self.config.tensor_frames:
+            raise CapacityExceeded(
+                "this call needs the commands for frames, which the engine lacks"
+            )
+
 
 def require_range(is_within: bool) -> None:
     """Raise `CapacityExceeded` unless all numbers of a call have stayed within their format."""

@@ -26,6 +26,7 @@ def run_request(chip: Chip, request: LoopRequest) -> LoopReply:
     """Run a `request` in one exchange."""
     qubits, rotations, links, program = request
     assert isinstance(program, CheckedProgram)
+    chip.require_frames()
     chip.require_room(agents=len(qubits), quads=len(rotations), links=len(links))
     encoded = _encode_program(program, len(qubits), len(links))
     order = None

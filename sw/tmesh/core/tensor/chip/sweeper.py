@@ -75,6 +75,7 @@ def run_sweeps(
 def plan_sweeps(chip: Chip, agents: int, links: ColouredLinks) -> PlannedSweeps:
     """Order and encode `links`, of which there is at least one, for three qubits each."""
     count = len(links.pairs)
+    chip.require_frames()
     chip.require_room(states=AXES * agents, quads=count, links=count)
     weights = np.zeros(count, np.int64) if links.weights is None else links.weights
     rows = np.column_stack([AXES * links.pairs, np.arange(count), weights]).astype(np.int64)
