@@ -92,16 +92,21 @@ def draw_partial_trace(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     return sent, dut.model(sent)
 
 
-def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
-    """Draw pairs of states with traces of all sizes."""
+def draw_traces(rng: np.random.Generator, n: int, width: int) -> IntArray:
+    """Draw pairs of packed matrices (n, 2, 4) with traces of all sizes, in `width` bits."""
     states = pack_hermitian(operands.states(rng, 2 * n, FRACTION)).reshape(n, 2, 4)
     # Traces of any size, and powers of two with their neighbours.
     traces = (states * 2.0 ** rng.uniform(8, 19, (n, 1, 1))).astype(np.int64)
     edges = states << rng.integers(8, 20, (n, 1, 1))
     edges[:, :, 0] += rng.integers(-1, 2, (n, 1)) << rng.integers(0, 24, (n, 1))
-    wild = operands.integers(rng, (n, 2, 4), dut.block.format.trace_width)
+    wild = operands.integers(rng, (n, 2, 4), width)
     wild >>= rng.integers(0, 16, (n, 1, 1))
-    given, flags = _choose_rows(rng, traces, edges, wild), rng.random(n) < 0.1
+    return _choose_rows(rng, traces, edges, wild)
+
+
+def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw pairs of states with traces of all sizes."""
+    given, flags = draw_traces(rng, n, dut.block.format.trace_width), rng.random(n) < 0.1
     result = dut.block.model(given)
     notes = result.weight, result.saturated | flags, result.vanished
     return rows(given, flags), rows(pack_hermitian(result.states), *notes)

@@ -60,11 +60,13 @@ OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
 #: The tensor engine: its blocks without their wrappers, and the rest of its unit.
 #: The exported step is left out, since these vectors cannot load its U.
 TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_") and name != "tensor_step"]
-TENSOR.append("tensor_tiles")
+TENSOR += [name for name in WITH_VECTORS if name.startswith("narrow_")]
+TENSOR += ["tensor_wide", "tensor_tiles"]
 TENSOR_PATHS = (
     r"kronecker|mac|partial_trace|normalise|jacobi"
-    r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh|tiler"
+    r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh"
 )
+NARROW_PATHS = rf"{TENSOR_PATHS}|pipeline\.\\?({TENSOR_PATHS}|rounder)"
 #: Blocks of which a part alone is measured, by the names in it. Parts with vectors of their own are
 #: left out, since their faults are drawn there.
 PARTS = {
@@ -75,7 +77,8 @@ PARTS = {
         name: (name, r".*-cell \S*\b(block|accumulator)\.")
         for name in ("tensor_purify", "tensor_weigh")
     },
-    "tensor_engine": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({TENSOR_PATHS})\.)"),
+    "tensor_engine": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({NARROW_PATHS})\.)"),
+    "tensor_wide": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({TENSOR_PATHS}|tiler)\.)"),
     "tensor_tiles": ("tensor_engine", r".*-cell \S*\bunit\.\\?tiler\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
@@ -86,6 +89,9 @@ PARTS = {
     "axi_top": ("tensor_engine", rf"(?!.*\bengine\.|.*-port Q .*-wire {PRESET} )"),
     "real_jacobi": ("real_jacobi", r"(?!.*\.\\?(entropy|cordic)\w*\.)"),
 }
+
+#: The lanes of the blocks that are not measured with one. They select the wide unit, or all of Y.
+LANES = {"relax_clusters": 8, "tensor_wide": 4, "tensor_tiles": 4, "narrow_mac": 2}
 
 #: Faults of a block, of which those in a part are used. Yosys never ends if a block has fewer.
 SEARCHED = 2000
@@ -323,7 +329,7 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
 def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn faults of a block that change something, and whether its test notices each."""
     whole, part = PARTS.get(name, (name, ""))
-    lanes = 8 if name == "relax_clusters" else 1
+    lanes = LANES.get(name, 1)
     if name == "parallel_jacobi":
         dut = ParallelJacobiBlock(n=6)
     else:

@@ -22,6 +22,7 @@ QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacob
 
 #: The benches that `make slow` adds: the tensor engine, its AXI ports and its other units.
 CHECKED = ("tensor_engine", "tensor_ip", "tensor_step", "tensor_purify", "tensor_weigh")
+CHECKED += tuple(dict.fromkeys(name for name, *_ in BENCHES if name.startswith("narrow_")))
 
 #: The lanes of the blocks that `tmesh verilog` exports without a parameter.
 LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4, "tensor_step": 8}
@@ -30,7 +31,7 @@ LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4, "tensor_ste
 SOME = [
     (name, f, lanes)
     for name, f, lanes in BENCHES
-    if (f, lanes) == (16 if name.startswith("tensor_") else 14, LANES.get(name, 1))
+    if (f, lanes) == (16 if name.startswith(("tensor_", "narrow_")) else 14, LANES.get(name, 1))
     and (name, f, lanes) not in runner.FORMS
 ]
 
@@ -40,6 +41,11 @@ SOME = [
 @pytest.mark.parametrize(("name", "f", "lanes"), SOME)
 def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)
+
+
+@pytest.mark.slow
+def test_the_bench_of_the_wide_engine(tmp_path: Path) -> None:
+    assert "no bit differs" in run("tensor_engine", 16, 8, tmp_path, transactions=40, seed=24)
 
 
 #: The sizes, formats and beats of the eigensolvers that CI checks.
@@ -130,7 +136,7 @@ def test_the_name_of_an_export_selects_its_benches() -> None:
 def test_the_benches_of_the_core_have_each_tensor_block_both_solvers_and_the_small_engine() -> None:
     core = report.select_benches("", core=True)
     assert {*core} <= {*BENCHES}
-    blocks = {name for name, *_ in cases() if name.startswith("tensor_")}
+    blocks = {name for name, *_ in cases() if name.startswith(("tensor_", "narrow_"))}
     assert blocks <= {name for name, *_ in core}
     solvers = {runner.SIZED[bench][0].split()[0] for bench in core if bench in runner.SIZED}
     assert solvers == {"tensor-jacobi", "parallel-jacobi"}

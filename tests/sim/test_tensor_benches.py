@@ -8,9 +8,9 @@ from amaranth.sim import Simulator
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
-from tmesh_hw.tensor.purify import TensorPurify
-from tmesh_hw.tensor.state_memory import StateMemory
-from tmesh_hw.tensor.weigh import TensorWeigh
+from tmesh_hw.tensor.shared.purify import TensorPurify
+from tmesh_hw.tensor.shared.weigh import TensorWeigh
+from tmesh_hw.tensor.wide.state_memory import StateMemory
 from tmesh_sim.benches import runner
 from tmesh_sim.benches.driver import describe_difference
 from tmesh_sim.benches.tensor.monitor import TensorMonitor

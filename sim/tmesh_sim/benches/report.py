@@ -17,7 +17,7 @@ from tmesh_sim.benches.waves import WAVEFORM, wants_waves
 type Bench = tuple[str, int, int]
 
 #: The benches of `make sim`: each block as `tmesh verilog` exports it, both solvers, and the small
-#: engine. The slowest ones come first, except for one that gives an early result.
+#: engine with its blocks. The slowest ones come first, except for one that gives an early result.
 CORE = (
     ("tensor_engine", 16, 1),
     ("tensor_partial_trace", 16, 1),
@@ -30,6 +30,12 @@ CORE = (
     ("tensor_normalise", 16, 8),
     ("tensor_purify", 16, 1),
     ("tensor_weigh", 16, 1),
+    ("narrow_jacobi", 16, 1),
+    ("narrow_mac", 16, 2),
+    ("narrow_kronecker", 16, 1),
+    ("narrow_partial_trace", 16, 1),
+    ("narrow_normalise", 16, 1),
+    ("narrow_rounder", 16, 1),
 )
 
 #: The benches whose lanes are those of a MAC, which takes 16 / lanes cycles for a step.

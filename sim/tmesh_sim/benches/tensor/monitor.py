@@ -17,21 +17,22 @@ from tmesh_hw.blocks import BlockQueue, Queue
 from tmesh_hw.engine.tensor_port import TensorPort
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac
-from tmesh_hw.tensor.dispatcher import COMMANDS, OPTIONS, Dispatcher
-from tmesh_hw.tensor.level_memory import LevelMemory
-from tmesh_hw.tensor.link_reader import LinkReader
+from tmesh_hw.tensor.formats import COMMANDS, OPTIONS
 from tmesh_hw.tensor.normalise import TensorNormalise
-from tmesh_hw.tensor.partial_swap import PartialSwap
-from tmesh_hw.tensor.purifier import Purifier
-from tmesh_hw.tensor.purify import TensorPurify
-from tmesh_hw.tensor.result_rounder import ResultRounder
-from tmesh_hw.tensor.scheduler import StepScheduler
-from tmesh_hw.tensor.state_memory import StateMemory
-from tmesh_hw.tensor.streamer import Streamer
-from tmesh_hw.tensor.sweeper import Sweeper
-from tmesh_hw.tensor.tiles.sequencer import TileSequencer
-from tmesh_hw.tensor.tiles.tiler import Tiler
-from tmesh_hw.tensor.weigh import TensorWeigh
+from tmesh_hw.tensor.shared.level_memory import LevelMemory
+from tmesh_hw.tensor.shared.link_reader import LinkReader
+from tmesh_hw.tensor.shared.purify import TensorPurify
+from tmesh_hw.tensor.shared.scheduler import StepScheduler
+from tmesh_hw.tensor.shared.sweeper import Sweeper
+from tmesh_hw.tensor.shared.tile_sequencer import TileSequencer
+from tmesh_hw.tensor.shared.weigh import TensorWeigh
+from tmesh_hw.tensor.wide.dispatcher import Dispatcher
+from tmesh_hw.tensor.wide.partial_swap import PartialSwap
+from tmesh_hw.tensor.wide.purifier import Purifier
+from tmesh_hw.tensor.wide.result_rounder import ResultRounder
+from tmesh_hw.tensor.wide.state_memory import StateMemory
+from tmesh_hw.tensor.wide.streamer import Streamer
+from tmesh_hw.tensor.wide.tiles.tiler import Tiler
 
 
 def _list_parts(fragment: Fragment, path: str = "") -> Iterator[tuple[str, Any]]:
@@ -52,10 +53,13 @@ class TensorMonitor:
         self._runs = ~ResetSignal() & ~held
         for path, part in _list_parts(design):
             self._name = ".".join(path.split(".")[-2:])
-            self._watch_part(part, path)
-            self._watch_loop(part)
-            self._watch_tiles(part)
+            self._watch(part, path)
         design.add_subfragment(Fragment.get(ResetInserter(held)(self._m), None), "monitor")
+
+    def _watch(self, part: Any, path: str) -> None:
+        self._watch_part(part, path)
+        self._watch_loop(part)
+        self._watch_tiles(part)
 
     def _require(self, rule: str, when: Value, holds: Value) -> None:
         with self._m.If(when & self._runs):
@@ -66,6 +70,10 @@ class TensorMonitor:
         is_hit = Signal(reset_less=True)
         with self._m.If(happens & ~is_hit & self._runs):
             self._m.d.sync += [is_hit.eq(1), Print(f"hit: {self.points[-1]}")]
+
+    def _cover_room(self, event: str, happens: Value) -> None:
+        """Cover a wait for room in the queue of results."""
+        self._cover(event, happens)
 
     def _cover_ties(self, valid: Value, number: Value, shift: int) -> None:
         for way, bits in (("down", 0b01), ("up", 0b11)):
@@ -142,7 +150,7 @@ class TensorMonitor:
                 self._watch_weighed_sweeps(part)
             case Sweeper():
                 self._cover("holds back the orders of WEIGH", part.mode.weighs & ~part.accepts)
-                self._cover("waits for room to weigh", ~part.room & ~part.has_weighed)
+                self._cover_room("waits for room to weigh", ~part.room & ~part.has_weighed)
                 self._cover_reset("WEIGH", ~part.has_weighed)
 
     def _watch_tiles(self, part: Any) -> None:
@@ -169,7 +177,7 @@ class TensorMonitor:
             if kind <= Pass.MIX:
                 self._cover(f"transposes {kind.name}", starts & runs.mode.transposes)
         self._cover("holds a run behind a pass", ~runs.accepts & ~runs.is_drained)
-        self._cover("waits for room", ~runs.room & ~runs.accepts & runs.is_drained)
+        self._cover_room("waits for room", ~runs.room & ~runs.accepts & runs.is_drained)
         self._cover_reset("TILES", ~runs.is_drained)
 
     def _watch_purify(self, block: TensorPurify) -> None:

@@ -13,6 +13,7 @@ from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.ip import IpTop
 from tmesh_hw.vendor import Portable
 from tmesh_sim.benches.tensor.monitor import TensorMonitor
+from tmesh_sim.benches.tensor.narrow_monitor import NarrowMonitor
 
 #: The least percentage of each kind of coverage.
 FLOORS = {"line": 97, "branch": 97, "toggle": 95, "functional": 100}
@@ -30,7 +31,8 @@ def write_monitored_verilog(engine: Engine) -> tuple[str, list[str]]:
     """Return the export of `engine` with a `TensorMonitor`, and the names of its points."""
     top = IpTop(engine)
     design = Fragment.get(top, Portable())
-    points = TensorMonitor(design, top.held).points
+    monitor = NarrowMonitor if engine.config.is_narrow else TensorMonitor
+    points = monitor(design, top.held).points
     # The monitor stays a module, so that its own lines do not count.
     module = f"module \\{TOP}.monitor"
     text = convert(design, ports=list(top.signals.values()))
