@@ -108,6 +108,7 @@ BLOCKS = (
     ),
     *("geometry_port", "relax_clusters", "relax_control", *LINKS, "axi_top"),
     "parallel_jacobi",
+    "tensor_wide",
     "tensor_tiles",
 )
 

@@ -33,7 +33,7 @@ _CONDITIONS = {
 def replace_rows(page: str, results: dict[str, dict[str, Any]]) -> str:
     """Return the page with rows for the tensor engine, all other gateware, and each package."""
     gateware = [result for name, result in results.items() if name in {*BLOCKS} - {*TENSOR}]
-    subjects = {"`tensor`": [results[name] for name in TENSOR]}
+    subjects = {"`tensor`": [results[name] for name in TENSOR if name in results]}
     subjects[f"{len(gateware)} other blocks of gateware"] = gateware
     subjects |= {f"`{name}`": [result] for name, result in results.items() if name not in BLOCKS}
     table = TITLES

@@ -116,6 +116,7 @@ def test_a_word_selects_benches() -> None:
     assert {name for name, *_ in select("kronecker")} == {
         "tensor_kronecker",
         "tensor_kronecker_cells",
+        "narrow_kronecker",
     }
     assert select("tensor_weigh") == [("tensor_weigh", 16, 1)]
     assert select("") == [*BENCHES, runner.ETHERNET]

@@ -102,9 +102,8 @@ def test_a_wrong_bit_that_stays_on_the_chip_fails_its_command(command, capsys):
     assert list_wrong(capsys.readouterr().out) == [command.name]
 
 
-@pytest.mark.parametrize("flag", ["TENSOR_HAS_LOOP", "TENSOR_HAS_TILES"])
-def test_a_tensor_engine_without_the_newer_commands_is_refused(flag, capsys, monkeypatch):
-    monkeypatch.setattr(f"tmesh.core.isa.identity.{flag}", 0)
+def test_a_tensor_engine_without_the_newer_commands_is_refused(capsys, monkeypatch):
+    monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_TILES", 0)
     with ModelledBoard("ecpix5-tensor") as board:
         assert main(["check", "board", board.device]) == 2
     assert "the bitstream is retired" in capsys.readouterr().err
