@@ -1,7 +1,7 @@
 """Build the small tensor engine for an OrangeCrab 25F, which is none of T-MESH's own boards.
 
 Run `make fpga` first, or `pip install '/path/to/checkout[hw,fpga]'`.
-The build takes up to half an hour; `--sources` only writes its sources.
+The build takes about ten minutes; `--sources` only writes its sources.
 For another board, change the platform, the two pins and the clock.
 """
 

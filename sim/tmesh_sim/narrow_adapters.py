@@ -18,7 +18,7 @@ from tmesh_hw.tensor.formats import QUAD
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.microcode import TASK
 from tmesh_hw.tensor.narrow.bursts import LEAD, SLOTS
-from tmesh_hw.tensor.narrow.jacobi import SerialJacobi
+from tmesh_hw.tensor.narrow.jacobi import NarrowJacobi
 from tmesh_hw.tensor.narrow.mac import ROWS, Y_SLOTS, NarrowMac
 from tmesh_hw.tensor.timetable import Timetable
 
@@ -134,7 +134,7 @@ class WholeNarrowMac(WholeBursts):
 
 
 class _QuadSolver(wiring.Component):
-    """A `SerialJacobi` with the members of a `PatientJacobi`."""
+    """A `NarrowJacobi` with the members of a `PatientJacobi`."""
 
     def __init__(self) -> None:
         i = stream.Signature(struct(quad=QUAD, task=TASK))
@@ -142,7 +142,7 @@ class _QuadSolver(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.block = block = SerialJacobi()
+        m.submodules.block = block = NarrowJacobi()
         wiring.connect(m, block.o, wiring.flipped(self.o))
         place = Signal(2)
         with m.If(self.i.valid & block.idle):
@@ -157,8 +157,8 @@ class _QuadSolver(wiring.Component):
         return m
 
 
-class WholeSerialJacobi(TensorJacobiBlock):
-    """A `SerialJacobi` with the ports and the golden model of the exported solver."""
+class WholeNarrowJacobi(TensorJacobiBlock):
+    """A `NarrowJacobi` with the ports and the golden model of the exported solver."""
 
     def __init__(self) -> None:
         super().__init__(lanes=1)

@@ -10,7 +10,7 @@ from tmesh.core.tensor.golden import joint, kronecker, mac, normalise
 from tmesh.core.tensor.golden.partial_trace import partial_trace
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 from tmesh_hw.tensor.formats import JOINT_WIDTH
-from tmesh_hw.tensor.narrow.kronecker import PLACES
+from tmesh_hw.tensor.narrow.kronecker import X_ORDER
 from tmesh_hw.tensor.narrow.mac import Y_SLOTS
 from tmesh_hw.tensor.narrow.rounder import WHOLE_PLACES
 from tmesh_sim import operands
@@ -23,8 +23,8 @@ _PRODUCT = [PACKED[4].index(Y_SLOTS[slot - slot % 4 * (slot % 4 == 3)]) for slot
 
 def _list_entries(x: IntArray) -> IntArray:
     """Return the numbers (n, 16, 2) of matrices `x` in their slots, each with its `is_edge`."""
-    upper, lower = (pack_hermitian(each)[:, PLACES] for each in (x, x.swapaxes(1, 2)))
-    is_imaginary = np.array([PACKED[4][place][2] for place in PLACES], np.bool_)
+    upper, lower = (pack_hermitian(each)[:, X_ORDER] for each in (x, x.swapaxes(1, 2)))
+    is_imaginary = np.array([PACKED[4][place][2] for place in X_ORDER], np.bool_)
     return np.stack([upper, is_imaginary & (lower != -upper)], axis=-1)
 
 
@@ -46,9 +46,9 @@ def draw_kronecker(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     runs = {
         0: (_pair_up(a, b), multiply(a)),
         1: (_pair_up(a, b), multiply(joint.load_lines(a))),
-        3: (packed[:, PLACES], unchanged),
-        4: (packed[:, PLACES], joint.load_tiles(tiles)),
-        5: (packed[:, PLACES], joint.load_tiles(tiles * np.array([[1], [0], [0], [0]]))),
+        3: (packed[:, X_ORDER], unchanged),
+        4: (packed[:, X_ORDER], joint.load_tiles(tiles)),
+        5: (packed[:, X_ORDER], joint.load_tiles(tiles * np.array([[1], [0], [0], [0]]))),
     }
     zeros = np.zeros(count, np.int64)
     sent = [rows(zeros + (1 << form), numbers, zeros) for form, (numbers, _) in runs.items()]

@@ -24,6 +24,12 @@ def round_shift(value: Value, shift: int) -> Value:
     return (value + Const((1 << (shift - 1)) - 1, shift) + odd).shift_right(shift)
 
 
+def round_at_once(number: Value, shift: int) -> Value:
+    """Return what `round_shift` does, with an incrementer on the kept bits for its wide adder."""
+    rounds_up = number[shift - 1] & (number[: shift - 1].any() | number[shift])
+    return number.shift_right(shift) + rounds_up
+
+
 def saturate(value: Value, width: int, slack: int = 0) -> tuple[Value, Value]:
     """Clip a signed `value` to ``signed(width)``; returns it with the overflow flag.
 

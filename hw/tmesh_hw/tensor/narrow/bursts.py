@@ -44,12 +44,6 @@ def register(m: Module, value: Any) -> Any:
     return add_delays(m, value, 1, reset_less=True)[-1]
 
 
-def round_at_once(number: Value, shift: int) -> Value:
-    """Return `number` / 2^`shift` without a register, with halves rounded to even."""
-    rounds_up = number[shift - 1] & (number[: shift - 1].any() | number[shift])
-    return number.shift_right(shift) + rounds_up
-
-
 def add_pairs(m: Module, platform: Any, number: Value, begins: Value, *, sum_first: bool) -> Value:
     """Return each `number` two cycles later, but a sum and a difference for each pair.
 

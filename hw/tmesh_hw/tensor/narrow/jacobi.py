@@ -26,7 +26,7 @@ _ENCODED = struct(action=range(len(Action)), address=range(WORDS), flag=1)
 _DECODED = struct(**dict.fromkeys(Action.__members__, 1), address=range(WORDS), flag=1)
 
 
-class SerialJacobi(wiring.Component):
+class NarrowJacobi(wiring.Component):
     """Computes the results of a `TensorJacobi`, for one matrix at a time.
 
     It runs the same operations one after the other, on an iterative CORDIC and an adder. Their

@@ -11,7 +11,7 @@ from tmesh.core.tensor.commands import FRACTION, PACKED, TILE_ORDER, WIDTH
 from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import saturate
-from tmesh_hw.numbers.rounding import exceeds
+from tmesh_hw.numbers.rounding import exceeds, round_at_once
 from tmesh_hw.tensor.formats import NUMBER, QUAD
 from tmesh_hw.tensor.narrow.bursts import (
     LEAD,
@@ -21,7 +21,6 @@ from tmesh_hw.tensor.narrow.bursts import (
     bursts,
     mark_slots,
     register,
-    round_at_once,
 )
 from tmesh_hw.tensor.timetable import Timetable
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
@@ -30,7 +29,7 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 FORM = struct(qubits=1, line_and_qubit=1, rows=1, matrix=1, tile=1, line=1)
 
 #: The place in a packed matrix of each slot. The last four slots are two pairs for `add_pairs`.
-PLACES = (*range(12), 12, 14, 15, 13)
+X_ORDER = (*range(12), 12, 14, 15, 13)
 
 #: A number of X. If an imaginary part `is_edge`, its conjugate's is its bitwise complement.
 ENTRY = struct(value=NUMBER, is_edge=1)
@@ -72,10 +71,10 @@ class NarrowKronecker(wiring.Component):
     ==============  ==========================  ==============================================
     form            slots of `i`                slots of `o`
     ==============  ==========================  ==============================================
-    qubits          a₀, b₀, a₁, b₁, … b₃        a ⊗ b in Q(1,17), in the order of `PLACES`
+    qubits          a₀, b₀, a₁, b₁, … b₃        a ⊗ b in Q(1,17), in the order of `X_ORDER`
     line_and_qubit  the same, for a tile's row  the same, after halving a₂ and a₃
     rows            the same, for two rows      their product in Q(2,16), in the `ROW_SLOTS`
-    matrix          16 numbers by `PLACES`      the same numbers
+    matrix          16 numbers by `X_ORDER`     the same numbers
     tile            the same, of a tile         the matrix of `golden.joint.load_tiles`
     line            the same                    likewise, with zeros for all rows but the first
     ==============  ==========================  ==============================================
@@ -147,7 +146,7 @@ class NarrowKronecker(wiring.Component):
         number, is_far = saturate(rounded, WIDTH, SLACK)
         clips = exceeds(rounded, WIDTH)
         lowest = -1 << WIDTH - 1
-        is_imaginary = times.spell(_ROUNDED, (1, [PACKED[4][place][2] for place in PLACES]))
+        is_imaginary = times.spell(_ROUNDED, (1, [PACKED[4][place][2] for place in X_ORDER]))
         is_edge = (rounded == lowest) | (clips & (joins | rounded[-1]))
         entry = Signal(ENTRY)
         m.d.comb += [

@@ -14,7 +14,7 @@ from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.arithmetic import clip_number
 from tmesh_hw.tensor.formats import JOINT_WIDTH, Format
 from tmesh_hw.tensor.narrow.bursts import LEAD, SLOTS, bursts
-from tmesh_hw.tensor.narrow.kronecker import ENTRY, PLACES
+from tmesh_hw.tensor.narrow.kronecker import ENTRY, X_ORDER
 from tmesh_hw.tensor.shared.carry_save_sums import CarrySaveSums
 from tmesh_hw.tensor.shared.chained_sums import ChainedSums
 from tmesh_hw.tensor.timetable import Timetable
@@ -106,7 +106,7 @@ class NarrowMac(wiring.Component):
     def _store_x(self, m: Module, loading: Timetable) -> dict[tuple[int, int, int], Any]:
         """Return a register for each row, column and part of X's upper triangle."""
         x = {}
-        for slot, place in enumerate(PLACES):
+        for slot, place in enumerate(X_ORDER):
             entry = self.i.number
             if slot < SLOTS - 1:  # it waits while the last X is in use
                 entry = loading.hold(LEAD + slot, entry)

@@ -12,7 +12,7 @@ from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import delay_pulse
-from tmesh_hw.numbers.rounding import exceeds
+from tmesh_hw.numbers.rounding import exceeds, round_at_once
 from tmesh_hw.tensor.formats import NUMBER
 from tmesh_hw.tensor.narrow.bursts import (
     LEAD,
@@ -21,7 +21,6 @@ from tmesh_hw.tensor.narrow.bursts import (
     bursts,
     mark_slots,
     register,
-    round_at_once,
 )
 from tmesh_hw.tensor.narrow.partial_trace import TRACE_NUMBER
 from tmesh_hw.tensor.shared.division import DividerFormat, multiply_by_reciprocal

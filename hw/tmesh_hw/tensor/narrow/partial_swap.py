@@ -12,13 +12,13 @@ from tmesh.core.tensor.golden.weigh import FULL_SWAP
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import Complex
 from tmesh_hw.numbers.pipeline import hold
+from tmesh_hw.numbers.rounding import round_at_once
 from tmesh_hw.tensor.formats import NUMBER
 from tmesh_hw.tensor.narrow.bursts import (
     PAIR_LATENCY,
     SLOTS,
     add_pairs,
     register,
-    round_at_once,
 )
 from tmesh_hw.tensor.narrow.mac import ROWS
 from tmesh_hw.tensor.narrow.pipeline import NarrowPipeline

@@ -16,7 +16,7 @@ from tmesh_hw.numbers.look_up import look_up
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.tensor.formats import NUMBER, QUAD, STREAMED
 from tmesh_hw.tensor.narrow.bursts import LEAD, register
-from tmesh_hw.tensor.narrow.kronecker import PLACES, ROW_SLOTS, NarrowKronecker
+from tmesh_hw.tensor.narrow.kronecker import ROW_SLOTS, X_ORDER, NarrowKronecker
 from tmesh_hw.tensor.narrow.mac import NarrowMac
 from tmesh_hw.tensor.narrow.memory import NumberMemory
 from tmesh_hw.tensor.narrow.normalise import NarrowNormalise
@@ -53,12 +53,12 @@ _PACKED = [_Spot(*divmod(place, 4)) for place in range(16)]
 _TILED = [_Spot(*spot) for spot in itertools.chain(*TILE_ORDER)]
 
 _BOTH_QUBITS = {slot: _Spot(0, slot // 2, slot % 2) for slot in range(8)}
-_TILE = {slot: _TILED[place] for slot, place in enumerate(PLACES)}
+_TILE = {slot: _TILED[place] for slot, place in enumerate(X_ORDER)}
 
 #: Where the kinds read their operands, and where they write their results.
 _READS: dict[tuple[str, ...], _Pattern] = {
     ("STEP", "KRON", "PAIR", "JOIN"): _BOTH_QUBITS,
-    ("CONJUGATE", "PARTIAL_TRACE"): {slot: _PACKED[place] for slot, place in enumerate(PLACES)},
+    ("CONJUGATE", "PARTIAL_TRACE"): {slot: _PACKED[place] for slot, place in enumerate(X_ORDER)},
     ("MIX", "TRANSPOSE", "SPLIT", "NORMALISE"): _TILE,
 }
 _WRITES: dict[tuple[str, ...], _Pattern] = {

@@ -10,7 +10,7 @@ from tmesh.core.tensor.commands import FRACTION, PACKED, WIDTH
 from tmesh.core.tensor.golden.algebra import SLACK
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import delay_pulse
-from tmesh_hw.numbers.rounding import exceeds
+from tmesh_hw.numbers.rounding import exceeds, round_at_once
 from tmesh_hw.tensor.formats import NUMBER
 from tmesh_hw.tensor.narrow.bursts import (
     LEAD,
@@ -19,7 +19,6 @@ from tmesh_hw.tensor.narrow.bursts import (
     bursts,
     mark_slots,
     register,
-    round_at_once,
 )
 from tmesh_hw.tensor.narrow.mac import Y_SLOTS
 from tmesh_hw.tensor.narrow.partial_trace import TRACE_NUMBER

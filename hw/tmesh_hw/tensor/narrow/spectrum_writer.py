@@ -11,14 +11,15 @@ from tmesh.core.tensor.golden.entropy import SUM_FRACTION
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.dataflow import HeldDataflow
+from tmesh_hw.numbers.rounding import round_at_once
 from tmesh_hw.tensor.formats import NUMBER, QUAD
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.jacobi_lane import FORMAT
-from tmesh_hw.tensor.narrow.bursts import register, round_at_once
+from tmesh_hw.tensor.narrow.bursts import register
 from tmesh_hw.tensor.shared.entropy import TERM_LATENCY, compute_term
 
 
-class SerialSpectrumWriter(wiring.Component):
+class NarrowSpectrumWriter(wiring.Component):
     """Gives the bits of a `SpectrumWriter`. Each number waits at `i` until it is dealt with.
 
     Members

@@ -15,7 +15,7 @@ from tmesh_hw.numbers.look_up import look_up
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.formats import NUMBER, QUAD, STREAMED, any_of
 from tmesh_hw.tensor.narrow.bursts import LEAD, register
-from tmesh_hw.tensor.narrow.jacobi import SerialJacobi
+from tmesh_hw.tensor.narrow.jacobi import NarrowJacobi
 from tmesh_hw.tensor.narrow.memory import (
     RECORD_QUADS,
     RECORDS,
@@ -27,7 +27,7 @@ from tmesh_hw.tensor.narrow.operators import NarrowOperators
 from tmesh_hw.tensor.narrow.pipeline import WHOLE, WINDOW, NarrowPipeline
 from tmesh_hw.tensor.narrow.purifier import NarrowPurifier
 from tmesh_hw.tensor.narrow.records import ORDER, NarrowDispatcher, Replier
-from tmesh_hw.tensor.narrow.spectrum_writer import SerialSpectrumWriter
+from tmesh_hw.tensor.narrow.spectrum_writer import NarrowSpectrumWriter
 from tmesh_hw.tensor.shared.accumulator import Accumulator
 from tmesh_hw.tensor.shared.sweeper import Sweeper
 from tmesh_hw.tensor.shared.tile_sequencer import TileSequencer
@@ -47,7 +47,7 @@ class NarrowUnit(wiring.Component):
         Sweeper, TileSequencer or a record ─ jobs ─ NarrowPipeline ═ NumberMemory
                                                └── NarrowOperators ─┘    │
                                                                      QuadReader ─┬─ Replier
-        packet ─ NarrowDispatcher ─ SerialJacobi ─ SerialSpectrumWriter ─────────┘
+        packet ─ NarrowDispatcher ─ NarrowJacobi ─ NarrowSpectrumWriter ─────────┘
 
     With the commands for frames, it also has a `NarrowPurifier` and a `Weigher`.
     `tmesh.core.tensor.golden.unit` defines the bits.
@@ -94,8 +94,8 @@ class _Parts:
         )
         self.operators = self.add("operators", operators)
         self.pipeline = self.add("pipeline", NarrowPipeline(quads=quads))
-        self.jacobi = self.add("jacobi", SerialJacobi(), awake=self.during("SOLVE"))
-        self.spectra = self.add("spectra", SerialSpectrumWriter(), awake=self.during("SOLVE"))
+        self.jacobi = self.add("jacobi", NarrowJacobi(), awake=self.during("SOLVE"))
+        self.spectra = self.add("spectra", NarrowSpectrumWriter(), awake=self.during("SOLVE"))
 
         #: The present order, and the number that it has brought.
         self.order = self.dispatcher.o.payload

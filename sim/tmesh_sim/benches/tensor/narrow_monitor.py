@@ -8,7 +8,7 @@ from tmesh.core.tensor.commands import Pass
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.tensor.formats import COMMANDS, OPTIONS, STREAMED, any_of
 from tmesh_hw.tensor.narrow.bursts import LEAD, SLOTS
-from tmesh_hw.tensor.narrow.jacobi import SerialJacobi
+from tmesh_hw.tensor.narrow.jacobi import NarrowJacobi
 from tmesh_hw.tensor.narrow.kronecker import NarrowKronecker
 from tmesh_hw.tensor.narrow.mac import NarrowMac
 from tmesh_hw.tensor.narrow.memory import QuadReader
@@ -52,7 +52,7 @@ class NarrowMonitor(TensorMonitor):
                 self._require_pause(part.i.valid & part.i.payload.builds, 3 * SLOTS)
                 steps = delay_pulse(self._m, part.i.valid, NarrowPipeline.u_lag - 1)
                 self._cover("refuses a rotation", steps[-1] & (part.u.as_value() == 0))
-            case SerialJacobi():
+            case NarrowJacobi():
                 self._watch_serial_solver(part)
             case NarrowPurifier():
                 self._watch_narrow_agents(part)
@@ -99,7 +99,7 @@ class NarrowMonitor(TensorMonitor):
         self._require("raises flags only within its bursts", block.o.saturated, inside)
         self._cover("saturates", block.o.saturated)
 
-    def _watch_serial_solver(self, solver: SerialJacobi) -> None:
+    def _watch_serial_solver(self, solver: NarrowJacobi) -> None:
         changes = solver.task != self._was(solver.task)
         self._require("changes its task only while idle", changes, solver.idle)
         orders = self._orders.o.valid & self._orders.command.SOLVE

@@ -86,6 +86,7 @@ class TileRun(NamedTuple):
 
     Consecutive runs with an equal first quad form a *pass*, whose tiles overlap in the pipeline.
     No tile may read a quad that an earlier tile of its pass writes; it would get either value.
+    A tile whose rows coincide has no defined result.
     """
 
     kind: int
