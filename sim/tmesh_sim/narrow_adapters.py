@@ -11,7 +11,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.tensor.commands import WIDTH
 from tmesh_hw.blocks import Queue
 from tmesh_hw.ip.tensor import TensorJacobiBlock
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.numbers.pipeline import hold
 from tmesh_hw.tensor.formats import QUAD
@@ -57,12 +57,12 @@ class WholeBursts(wiring.Component):
         self._mode = Cat(getattr(block, name) for name in modes)
         operand = struct(
             mode=len(self._mode) or 1,
-            numbers=Vector(block.i.number.shape(), count),
+            numbers=NamedArray(block.i.number.shape(), count),
             saturated=1,
             **given,
         )
         result = struct(
-            numbers=Vector(block.o.number.shape(), len(slots)),
+            numbers=NamedArray(block.o.number.shape(), len(slots)),
             saturated=1,
             **{name: getattr(block, name).shape() for name in shown},
         )

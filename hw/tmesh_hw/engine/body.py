@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import INTEGER
-from tmesh_hw.layouts import Vector, word_layout
+from tmesh_hw.layouts import NamedArray, word_layout
 from tmesh_hw.vendor import vendor_of
 
 
@@ -48,7 +48,7 @@ class BodyReader(wiring.Component):
                 "complete": Out(1),
                 "whole": Out(1),
                 "fits": Out(1),
-                "integers": Out(Vector(signed(config.f + 2), longest)),
+                "integers": Out(NamedArray(signed(config.f + 2), longest)),
             }
         )
 

@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.isa import packets
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.stream_register import PART
-from tmesh_hw.layouts import Vector, reply_layout, word_layout
+from tmesh_hw.layouts import NamedArray, reply_layout, word_layout
 from tmesh_hw.vendor import vendor_of
 
 
@@ -33,7 +33,7 @@ class ReplyWriter(wiring.Component):
 
     def __init__(self, *, link: int, results: int = 0, depth: int = 16) -> None:
         self.link, self.results, self._depth = link, results, depth
-        integers = Vector(signed(max(1, results)), packets.RESULTS)
+        integers = NamedArray(signed(max(1, results)), packets.RESULTS)
         layout = data.StructLayout({"reply": reply_layout(), "long": 1, "results": integers})
         super().__init__(
             {

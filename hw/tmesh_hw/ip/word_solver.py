@@ -14,7 +14,7 @@ from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import label_entries
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.tensor.operator_register import check_numbers
 from tmesh_hw.tensor.sized_lane import list_upper_triangle
@@ -60,7 +60,7 @@ class WordSolver(wiring.Component, abc.ABC):
         number = reader.o.payload.number.shape()
         self.operand = struct(x=label_entries(form.f + 2, list_upper_triangle(form.n)))
         self.result = struct(
-            values=Vector(number, form.n),
+            values=NamedArray(number, form.n),
             **({"vectors": matrix(form.n, number.width)} if form.vectors else {}),
             saturated=1,
             unconverged=1,

@@ -6,7 +6,7 @@ from amaranth import signed
 from amaranth.lib import data
 
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 
 
 class Complex(data.StructLayout):
@@ -21,4 +21,4 @@ class Complex(data.StructLayout):
 
 def matrix(n: int, width: int) -> data.ArrayLayout:
     """Return the layout of an n×n matrix of `Complex`, indexed ``[row][column]``."""
-    return Vector(Vector(Complex(width), n), n)
+    return NamedArray(NamedArray(Complex(width), n), n)

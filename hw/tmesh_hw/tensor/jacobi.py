@@ -12,7 +12,7 @@ from tmesh.core.tensor.commands import FRACTION, WIDTH
 from tmesh.core.tensor.golden import jacobi
 from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
-from tmesh_hw.layouts import Vector, pulses, struct
+from tmesh_hw.layouts import NamedArray, pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.tensor.formats import QUAD
 from tmesh_hw.tensor.jacobi_lane import FORMAT, PAIRS, SLOTS, SUMMARY, JacobiLane
@@ -206,7 +206,7 @@ def _count_numbers(small: int, vectors: int) -> int:
 
 def sort_columns(m: Module, is_less: Value) -> Any:
     """Return a register that lists the columns by ascending eigenvalue, from their comparisons."""
-    columns = Signal(Vector(2, 4), reset_less=True)
+    columns = Signal(NamedArray(2, 4), reset_less=True)
     with m.Switch(is_less):
         for order in itertools.permutations(range(4)):
             with m.Case(

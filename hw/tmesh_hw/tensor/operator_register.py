@@ -9,7 +9,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import algebra
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.tensor.formats import Format
 from tmesh_hw.vendor import vendor_of
@@ -34,7 +34,7 @@ def store_operator(m: Module, platform: Any, port: Any, initial: IntArray, cycle
         arrived = layout(vendor.long_delay(m, port.payload, cycles - 1))
     earlier_rows = Signal(3 * arrived.row.shape().size, reset_less=True)
     entries = [[{"re": re, "im": im} for re, im in row] for row in initial.tolist()]
-    stored = Signal(struct(u=Vector(arrived.row.shape(), 4), saturated=1), init={"u": entries})
+    stored = Signal(struct(u=NamedArray(arrived.row.shape(), 4), saturated=1), init={"u": entries})
     rows = Cat(earlier_rows, arrived.row)
     with m.If(delay_pulse(m, port.valid, cycles - 1)[-1]):
         m.d.sync += earlier_rows.eq(rows[-len(earlier_rows) :])

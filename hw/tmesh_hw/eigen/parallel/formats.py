@@ -7,7 +7,7 @@ from amaranth import Value, signed
 from tmesh.core.numeric import MULTIPLIER_WIDTH
 from tmesh.core.tensor.golden.parallel_jacobi import count_dropped_bits, count_fine_bits
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 
 #: The row, column and part (1 is imaginary) of each number of a block.
 PLACES = list(itertools.product(range(2), repeat=3))
@@ -31,7 +31,7 @@ class SolverShapes:
         self.dropped_bits = count_dropped_bits(f)
         self.bias = 1 << self.dropped_bits - 1
         self.number = signed(2 + f + EXTRA_BITS)
-        self.block = Vector(Vector(Vector(self.number, 2), 2), 2)
+        self.block = NamedArray(NamedArray(NamedArray(self.number, 2), 2), 2)
         sine = signed(MULTIPLIER_WIDTH)
         self.rotation = struct(
             s_re=sine, s_im=sine, h=MULTIPLIER_WIDTH, is_fine=int(self.fine_bits > 0)

@@ -13,7 +13,7 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS, WIDTH
 from tmesh.core.tensor.golden import weigh
 from tmesh.core.tensor.golden.weigh import COMPARED, RESIDUAL_BITS, SKIPPED
-from tmesh_hw.layouts import Vector, pulses, struct
+from tmesh_hw.layouts import NamedArray, pulses, struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.formats import QUAD
@@ -108,7 +108,7 @@ class TensorWeigh(wiring.Component):
     def _square_differences(self, m: Module, qubits: Timetable, links: Timetable) -> Value:
         """Send each qubit's three differences to the accumulator. Return a flag for each."""
         own, carried = self.i.payload.own, self.i.payload.carried
-        differences = Signal(Vector(signed(WIDTH + 1), AXES), reset_less=True)
+        differences = Signal(NamedArray(signed(WIDTH + 1), AXES), reset_less=True)
         with m.If(self.i.valid):
             for difference, place in zip(differences, COMPARED, strict=True):
                 m.d.sync += difference.eq(carried[place] - own[place])

@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.tensor.commands import OPERATOR_QUADS, WEIGHTS, WIDTH
 from tmesh.core.tensor.golden.weigh import FULL_SWAP
 from tmesh_hw.blocks.wide_memory import WideMemory
-from tmesh_hw.layouts import Vector, pulses, struct
+from tmesh_hw.layouts import NamedArray, pulses, struct
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.tensor.formats import QUAD, ROW, count_rows, fetch_layout
@@ -59,7 +59,7 @@ class OperatorMemory(wiring.Component):
                 "rotates": In(1),
                 "swaps": In(1),
                 "i": In(pulses(fetch_layout(operators))),
-                "u": Out(Vector(ROW, self._rows)),
+                "u": Out(NamedArray(ROW, self._rows)),
             }
         )
 

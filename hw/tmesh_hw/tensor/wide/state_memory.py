@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.wide_memory import WideMemory
-from tmesh_hw.layouts import Vector, pulses, struct
+from tmesh_hw.layouts import NamedArray, pulses, struct
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.timetable import copy_bit
@@ -40,10 +40,10 @@ class StateMemory(wiring.Component):
 
     def __init__(self, *, shape: ShapeLike, depth: int, in_flight: int) -> None:
         self._depth, self._in_flight = depth, in_flight
-        address, pair = range(depth), Vector(shape, 2)
+        address, pair = range(depth), NamedArray(shape, 2)
         super().__init__(
             {
-                "steps": In(pulses(Vector(address, 2))),
+                "steps": In(pulses(NamedArray(address, 2))),
                 "operands": Out(pulses(pair)),
                 "results": In(pulses(pair)),
                 "finished": Out(1),

@@ -20,7 +20,7 @@ from tmesh.core.tensor.golden.entropy import (
     SUM_FRACTION,
 )
 from tmesh_hw.blocks.checks import check_choice
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.leading_zeros import count_leading_zeros
 from tmesh_hw.numbers.pipeline import add_delays
@@ -74,7 +74,7 @@ class Entropy(wiring.Component):
         self.format = CordicFormat(f)
         self.n = check_choice("n", n, (1, 2, 3, 4))
         self._carry = carry
-        values = Vector(signed(self.format.width), n)
+        values = NamedArray(signed(self.format.width), n)
         super().__init__(
             {
                 "i": In(stream.Signature(data.StructLayout({"values": values, "carry": carry}))),

@@ -10,7 +10,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import OPCODE_BITS, Opcode
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import operations
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import matrix
 from tmesh_robots.hw.eigen.eigensystem import Eigensystem
 
@@ -21,7 +21,7 @@ def matrix_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLa
     reply = {
         "y": matrix(4, width),
         "weight": signed(width),
-        "values": Vector(signed(width), 4),
+        "values": NamedArray(signed(width), 4),
         "entropy": signed(width),
         "saturated": 1,
         "vanished": 1,

@@ -6,7 +6,7 @@ from amaranth.lib import data, stream
 from amaranth.lib.wiring import In, Member, Out
 
 from tmesh.core.tensor.golden.cordic import CordicFormat
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import matrix
 
 
@@ -20,7 +20,7 @@ def solver_ports(fmt: CordicFormat, n: int, vectors: bool, carry: ShapeLike) -> 
     `tmesh_hw.eigen.HermitianJacobi` documents each field.
     """
     command = {"x": matrix(n, fmt.f + 2), "small": 1, "vectors": 1, "carry": carry}
-    result = {"values": Vector(signed(fmt.width), n)}
+    result = {"values": NamedArray(signed(fmt.width), n)}
     if vectors:
         result["vectors"] = matrix(n, fmt.f + 2)
     return {

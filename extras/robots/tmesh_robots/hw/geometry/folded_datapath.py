@@ -7,7 +7,7 @@ from amaranth.lib import wiring
 
 from tmesh.core.isa.packets import AXES
 from tmesh_hw.blocks import BlockMemory
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 from tmesh_robots.hw.geometry.folding import gather, pick, split_turns
@@ -46,7 +46,7 @@ class FoldedDatapath(wiring.Component):
             first, second = (agents[(cycle + end) // interval][end] for end in range(2))
             return Mux(self.busy, Mux(age[cycle], first, second), self.agent)
 
-        word = Vector(self.axes.shape(), 1)(memory.value)
+        word = NamedArray(self.axes.shape(), 1)(memory.value)
         a, b = gather(m, age[mixes - 2 : mixes], word)
         axis, component = split_turns(age[mixes : mixes + interval], 3)
         m.d.comb += [
@@ -61,7 +61,7 @@ class FoldedDatapath(wiring.Component):
             step.weights.eq(self.weights),
         ]
 
-        flag = Signal(Vector(1, 1))
+        flag = Signal(NamedArray(1, 1))
         late = vendor_of(platform).delay_line(m, rotation.overflow, step.latency)
         m.d.comb += flag.eq(step.overflow | late | self.bad_weights)
         turns = age[collects : collects + interval]

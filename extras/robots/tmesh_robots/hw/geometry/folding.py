@@ -9,7 +9,7 @@ from typing import Any
 
 from amaranth import Cat, Module, Signal, Value
 
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import hold
 
@@ -30,7 +30,7 @@ def gather(m: Module, turns: Value, due: Any) -> Any:
     """
     if len(turns) == 1:
         return due
-    rows = Signal(Vector(due.shape().elem_shape, len(turns)), name="rows")
+    rows = Signal(NamedArray(due.shape().elem_shape, len(turns)), name="rows")
     earlier = Signal.like(rows.as_value()[due.shape().size :], name="earlier", reset_less=True)
     m.d.comb += rows.eq(Cat(earlier, due))
     m.d.sync += earlier.eq(rows[1:])

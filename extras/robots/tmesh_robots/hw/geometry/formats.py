@@ -7,13 +7,13 @@ from amaranth import Cat, Module, Value, signed
 from amaranth.lib import data
 
 from tmesh.core.isa.commands import Command
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers.rounding import exceeds
 
 
 def numbers(f: int, *shape: int) -> Any:
     """Return the layout of an array of numbers in Q(2, f), by rows."""
-    return Vector(numbers(f, *shape[1:]), shape[0]) if shape else signed(f + 2)
+    return NamedArray(numbers(f, *shape[1:]), shape[0]) if shape else signed(f + 2)
 
 
 def kind_layout(commands: Sequence[Command]) -> data.StructLayout:

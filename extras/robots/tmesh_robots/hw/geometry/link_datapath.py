@@ -7,7 +7,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.packets import AXES
-from tmesh_hw.layouts import Vector, pulses
+from tmesh_hw.layouts import NamedArray, pulses
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
 from tmesh_robots.hw.geometry.axes_memory import AxesMemory
@@ -18,7 +18,7 @@ from tmesh_robots.hw.geometry.rotation_matrix import RotationMatrix
 
 def link_layout(f: int, agents: int) -> data.StructLayout:
     """Return the layout of a link: two agents, and the quaternion from the second's frame."""
-    pair = Vector(range(agents), 2)
+    pair = NamedArray(range(agents), 2)
     return data.StructLayout({"agents": pair, "rotation": numbers(f, 4)})
 
 

@@ -6,7 +6,7 @@ from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import Vector, pulses
+from tmesh_hw.layouts import NamedArray, pulses
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 
@@ -57,7 +57,7 @@ class GossipScheduler(wiring.Component):
             m.d.sync += unfinished.eq(Mux(launches, Cat(1, unfinished), unfinished[1:]))
 
         # Bit k of a link's mask says that it shares an agent with the link k + 1 places before it.
-        history = Signal(Vector(fetched.agents.shape(), len(unfinished) + 1), reset_less=True)
+        history = Signal(NamedArray(fetched.agents.shape(), len(unfinished) + 1), reset_less=True)
         with m.If(history_moves & stages[0]):
             m.d.sync += history.eq(Cat(fetched.agents, history))
         shares = Cat(Cat(a == b for a in fetched.agents for b in old).any() for old in history)

@@ -7,7 +7,7 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_hw.vendor import vendor_of
@@ -18,7 +18,7 @@ from tmesh_robots.hw.geometry.formats import numbers
 
 def sums_layout(f: int) -> data.StructLayout:
     """Return the layout of a set's sums: Σ w b aᵀ by rows, unrounded, and the two centroids."""
-    joint, point = Vector(signed(3 * f + 4), 9), numbers(f, 3)
+    joint, point = NamedArray(signed(3 * f + 4), 9), numbers(f, 3)
     return data.StructLayout({"joint": joint, "centroid_a": point, "centroid_b": point})
 
 
@@ -81,7 +81,7 @@ class Moments(wiring.Component):
         wa, wb = ([vendor.multiply(m, pair.weight, x) for x in point] for point in (a, b))
         rows, columns = list_turns(1 + MULTIPLY_LATENCY)
         for centroid, terms, due in ((sums.centroid_a, wa, rows), (sums.centroid_b, wb, columns)):
-            totals = accumulate(terms, Vector(signed(2 * f + 2), 3), due[0])
+            totals = accumulate(terms, NamedArray(signed(2 * f + 2), 3), due[0])
             for mean, total in zip(centroid, totals, strict=True):
                 m.d.comb += mean.eq(vendor.delay_line(m, round_shift(total, f), 1))
         terms, a = [], [vendor.delay_line(m, x, MULTIPLY_LATENCY) for x in a]

@@ -6,7 +6,7 @@ from amaranth import Module, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.vendor import vendor_of
 from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 from tmesh_robots.hw.geometry.folding import pick
@@ -16,9 +16,9 @@ from tmesh_robots.hw.geometry.formats import numbers
 OTHER_AXES = ((1, 2), (2, 0), (0, 1))
 
 
-def joint_layout(f: int, rows: int) -> Vector:
+def joint_layout(f: int, rows: int) -> NamedArray:
     """Return the layout of the exact products uᵢ vⱼ and uⱼ vᵢ, for `rows` of `OTHER_AXES`."""
-    return Vector(Vector(signed(2 * f + 4), 2), rows)
+    return NamedArray(NamedArray(signed(2 * f + 4), 2), rows)
 
 
 class PauliKronecker(wiring.Component):

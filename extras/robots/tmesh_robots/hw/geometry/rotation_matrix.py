@@ -7,7 +7,7 @@ from amaranth import Cat, Module, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import Vector
+from tmesh_hw.layouts import NamedArray
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import Pipeline, delay_pulse
 from tmesh_hw.vendor import vendor_of
@@ -94,7 +94,7 @@ class FoldedRotationMatrix(wiring.Component):
         subtracts = Cat(age[MULTIPLY_LATENCY + 1 + n] for n, t in enumerate(terms) if t[2] == "-")
         total = vendor.add_subtract(m, Cat(left, left[-1]).as_signed(), right, subtracts.any())
         rounded = vendor.delay_line(m, round_shift(vendor.delay_line(m, total, 1), self._f), 1)
-        entry, flag = Signal(numbers(self._f, 1)), Signal(Vector(1, 1))
+        entry, flag = Signal(numbers(self._f, 1)), Signal(NamedArray(1, 1))
         m.d.comb += [
             flag.eq(narrow(m, entry, [rounded])),
             self.matrix.eq(gather(m, age[self._rounded :], entry).as_value()),

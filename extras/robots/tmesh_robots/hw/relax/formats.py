@@ -9,16 +9,16 @@ from amaranth.lib import data
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_robots.hw.geometry.formats import kind_layout
 from tmesh_robots.relax.commands import BIAS, COORDINATES
 from tmesh_robots.relax.golden.logarithms import SINE_BITS
 from tmesh_robots.relax.golden.relax import LEVER_BITS, MOMENTUM_BITS, SHIFT_BITS
 
 
-def vector(width: int, length: int) -> Vector:
+def vector(width: int, length: int) -> NamedArray:
     """Return the layout of `length` signed numbers of `width` bits."""
-    return Vector(signed(width), length)
+    return NamedArray(signed(width), length)
 
 
 def record_layout(record: relax_records.Record, *omitted: str) -> data.StructLayout:
@@ -26,7 +26,7 @@ def record_layout(record: relax_records.Record, *omitted: str) -> data.StructLay
     members: dict[str, ShapeLike] = {}
     for name, field in record.items():
         shape = Shape(field.width, field.signed)
-        members[name] = Vector(shape, field.count) if field.count > 1 else shape
+        members[name] = NamedArray(shape, field.count) if field.count > 1 else shape
     return struct(**{name: shape for name, shape in members.items() if name not in omitted})
 
 
@@ -73,7 +73,7 @@ TURN = struct(cos=signed(SINE_WIDTH), sin=signed(SINE_WIDTH))
 STATE = struct(pose=POSE, silenced=1, momenta=MOMENTA)
 
 #: The bits by which a link shortens the levers on each end.
-LEVER_SHIFTS = Vector(4, 2)
+LEVER_SHIFTS = NamedArray(4, 2)
 
 #: What the partial trace needs of a link's motion: the turn of its first body, and x and y of the
 #: translation.
@@ -104,7 +104,7 @@ ROW = struct(
     planar=1,
     tolerance=10,
     vagueness=9,
-    errors=Vector(17, 2),
+    errors=NamedArray(17, 2),
 )
 
 #: The signs of a row's white and constant errors in one hypothesis, and whether it has any.
@@ -131,12 +131,12 @@ SUMS = struct(
 )
 
 #: A link's force and torque on each end, and its pull on both biases.
-FORCES = struct(ends=Vector(vector(WRENCH_WIDTH, BIAS), 2), stretch=signed(WRENCH_WIDTH))
+FORCES = struct(ends=NamedArray(vector(WRENCH_WIDTH, BIAS), 2), stretch=signed(WRENCH_WIDTH))
 
 
 def link_layout(config: CoreConfig) -> data.StructLayout:
     """Return the layout of a stored link, whose addresses are only as wide as needed."""
-    pair = Vector(range(config.relax_bodies), 2)
+    pair = NamedArray(range(config.relax_bodies), 2)
     members = record_layout(relax_records.LINK, "link", "mixed_seed").members
     return struct(**{**members, "ends": pair, "radios": pair})
 
@@ -162,5 +162,5 @@ def is_compact(config: CoreConfig) -> bool:
 
 def slots_layout(config: CoreConfig) -> data.StructLayout:
     """Return the layout of the slots of a link's ends and radios, in one lane of a cluster."""
-    pair = Vector(range(config.relax_bodies * count_cluster_lanes(config)), 2)
+    pair = NamedArray(range(config.relax_bodies * count_cluster_lanes(config)), 2)
     return struct(ends=pair, radios=pair, valid=1)

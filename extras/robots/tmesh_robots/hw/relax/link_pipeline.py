@@ -9,7 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks import Queue
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
@@ -57,7 +57,7 @@ def feed_layout(config: CoreConfig) -> data.StructLayout:
         ends_link=1,
         lever_shifts=formats.LEVER_SHIFTS,
         row=formats.ROW,
-        noise=Vector(formats.NOISE, count_cluster_lanes(config)),
+        noise=NamedArray(formats.NOISE, count_cluster_lanes(config)),
         levers=formats.LEVERS,
         narrowing=LinkForces.narrowing,
         measures=1,
@@ -88,7 +88,7 @@ class LinkPipeline(wiring.Component):
             {
                 "i": In(feed_layout(config)),
                 "pair": Out(slots_layout(config)),
-                "ends": In(Vector(formats.END, 2)),
+                "ends": In(NamedArray(formats.END, 2)),
                 "biases": In(vector(PLACE_BITS, 2)),
                 "push": Out(push_layout(config)),
                 "forces": Out(formats.FORCES),

@@ -8,7 +8,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks import Queue
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_robots.hw.relax.formats import LOSS, count_cluster_lanes
 
 #: The links that the queue has room for, and how many may be owed when a further one may begin.
@@ -36,7 +36,7 @@ class LossQueue(wiring.Component):
 
     def __init__(self, *, config: CoreConfig) -> None:
         self._lanes, self._cluster_lanes = config.relax_lanes, count_cluster_lanes(config)
-        values = Vector(LOSS, self._lanes // self._cluster_lanes)
+        values = NamedArray(LOSS, self._lanes // self._cluster_lanes)
         super().__init__(
             {
                 "promises": In(1),

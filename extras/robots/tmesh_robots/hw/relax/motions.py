@@ -7,7 +7,7 @@ from amaranth import Module, Mux, Signal, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_robots.hw.relax.arithmetic import limit, rotate, round_shift
 from tmesh_robots.hw.relax.formats import END, MOTION, TURN, vector
@@ -44,7 +44,7 @@ class MotionPipeline(wiring.Component):
     latency = SineTable.latency + _TURNING
 
     def __init__(self) -> None:
-        link = struct(ends=Vector(END, 2), biases=vector(PLACE_BITS, 2), planar=1)
+        link = struct(ends=NamedArray(END, 2), biases=vector(PLACE_BITS, 2), planar=1)
         super().__init__({"i": In(link), "o": Out(struct(motion=MOTION, own=TURN))})
 
     def elaborate(self, platform: Any) -> Module:

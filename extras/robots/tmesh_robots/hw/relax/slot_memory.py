@@ -8,7 +8,7 @@ from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh_hw.layouts import Vector, struct
+from tmesh_hw.layouts import NamedArray, struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_robots.hw.relax.formats import (
@@ -73,7 +73,7 @@ class SlotMemory(wiring.Component):
         super().__init__(
             {
                 "pair": In(slots_layout(config)),
-                "ends": Out(Vector(END, 2)),
+                "ends": Out(NamedArray(END, 2)),
                 "biases": Out(vector(PLACE_BITS, 2)),
                 "push": In(push_layout(config)),
                 "forces": In(FORCES),
