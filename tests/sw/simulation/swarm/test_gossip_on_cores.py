@@ -11,24 +11,27 @@ from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
-from tmesh_hw.tensor.normalise import TensorNormalise
+from tmesh_hw.tensor.narrow.jacobi import NarrowJacobi
+from tmesh_hw.tensor.narrow.kronecker import NarrowKronecker
+from tmesh_hw.tensor.narrow.mac import NarrowMac
+from tmesh_hw.tensor.narrow.normalise import NarrowNormalise
+from tmesh_hw.tensor.narrow.partial_trace import NarrowPartialTrace
+from tmesh_hw.tensor.narrow.spectrum_writer import NarrowSpectrumWriter
 from tmesh_hw.tensor.shared.purify import TensorPurify
 from tmesh_hw.tensor.shared.weigh import TensorWeigh
-from tmesh_hw.tensor.wide.spectrum_writer import SpectrumWriter
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")
 
-#: One output bit of each block is stuck at 1, with the weight 2⁻⁸ in a real part. The entropy is
+#: One output bit of each block is stuck at 1, with the weight 2⁻⁸. The entropy is
 #: only compared with a limit, so its bit has the weight 1.
 FAULTS = {
-    "kronecker": (TensorKronecker, "o.payload", lambda out: out | 1 << 9),
-    "mac": (TensorMac, "o.payload", lambda out: out | 1 << 25),
-    "partial trace": (TensorPartialTrace, "o.payload", lambda out: out | 1 << 25),
-    "normalise": (TensorNormalise, "o.payload", lambda out: out | 1 << 8),
-    "jacobi": (TensorJacobi, "o.payload", lambda out: out | 1 << 14),
-    "entropy": (SpectrumWriter, "o.payload", lambda out: out | 1 << 18 + 16),
+    "kronecker": (NarrowKronecker, "o.number", lambda out: out | 1 << 9),
+    "mac": (NarrowMac, "o.number", lambda out: out | 1 << 25),
+    "partial trace": (NarrowPartialTrace, "o.number", lambda out: out | 1 << 25),
+    "normalise": (NarrowNormalise, "o.number", lambda out: out | 1 << 8),
+    "jacobi": (NarrowJacobi, "o.payload", lambda out: out | 1 << 14),
+    "entropy": (NarrowSpectrumWriter, "notes.payload", lambda out: out | 1 << 18 + 16),
 }
 
 #: The same for the blocks that only the closed loop uses. A residual's bit has the weight of 7°.
