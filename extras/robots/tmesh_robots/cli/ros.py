@@ -216,11 +216,19 @@ def ros(
     start_logging()
     reach = "the network" if network else "loopback (see --network)"
     logging.getLogger("tmesh.ros").info("agent %s joins domain %d on %s", agent, domain, reach)
+    is_stopped = False
+
+    def stop(*_: object) -> None:
+        """End a blocking call. Python drops an exception in a finaliser, so also end the loop."""
+        nonlocal is_stopped
+        is_stopped = True
+        raise KeyboardInterrupt
+
     for number in list_stop_signals():
-        signal.signal(number, signal.default_int_handler)
+        signal.signal(number, stop)
     with contextlib.suppress(KeyboardInterrupt):
         dds = Participant(domain, network=network, remaps=settings.remaps)
-        Bridge(client, settings, dds).run_forever()
+        Bridge(client, settings, dds).run_until(lambda: is_stopped)
 
 
 def _parse_landmarks(words: list[str]) -> dict[str, list[float]]:

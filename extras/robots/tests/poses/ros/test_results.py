@@ -1,6 +1,8 @@
 """Old results never return, and peers that cannot connect are named, with a swarm of one."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -87,6 +89,28 @@ def test_a_high_number_blocks_no_later_request_and_a_damaged_file_no_start(robot
             return robot.peer.read_latest("/tmesh/pad/result", "String")
 
         await_truthy(lambda: (result := request()) and result.data == "near")
+
+
+#: The bridge gets its signal within a finaliser, where Python drops every exception.
+SIGNALLED = """
+import signal, sys
+from tmesh.cli.main import main
+from tmesh_robots.poses.ros.dds import Participant
+
+class Garbage:
+    def __del__(self):
+        signal.raise_signal(signal.SIGTERM)
+
+Participant.await_messages = lambda *_: Garbage()
+sys.exit(main(sys.argv[1:]))
+"""
+
+
+def test_a_signal_within_a_finaliser_stops_the_bridge(robot: Robot) -> None:
+    words = "ros", robot.home, f"--domain={robot.domain}", "go=choice"
+    command = [sys.executable, "-c", SIGNALLED, *words]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
+    assert (done.returncode, "KeyboardInterrupt" in done.stderr) == (0, True), done.stderr
 
 
 def test_each_peer_that_cannot_connect_is_logged(robot: Robot) -> None:

@@ -12,7 +12,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NamedTuple
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.fusion import Evidence
@@ -123,7 +123,7 @@ class Bridge:
         self._problems = ProblemLog()
         self._next_check, self._discovery_end = 0.0, time.monotonic() + DISCOVERY_SECONDS
 
-    def run_forever(self) -> NoReturn:
+    def run_until(self, is_stopped: Callable[[], bool]) -> None:
         """Carry evidence to the node and results to ROS 2. Raises `LinkError` if the node stops."""
         self._start_call(self._client.watch)
         self._start_call(self._client.questions)
@@ -132,7 +132,7 @@ class Bridge:
                 self._restore_result(resource)
         for name, kind in self._settings.kinds.items():
             log.info("%s/%s: waiting for evidence (%s)", self._settings.namespace, name, kind)
-        while True:
+        while not is_stopped():
             self._dds.await_messages(min(TICK, self._tracker.interval) if self._tracker else TICK)
             now = self._read_clock()
             if self._tracker:
