@@ -110,7 +110,7 @@ def test_any_serial_program_can_talk_to_it(board: SimulatedBoard) -> None:
             (frame,) = decoder.feed(port.read_until(b"\0"))
             assert frame is not None
             words = np.concatenate([words, frame.words])
-        assert words[:2, 0].tolist() == [5 << 16, 0]  # OK, the tag
+        assert words[:2, 0].tolist() == [5 << 16, 87_500_000]  # OK, the tag; the clock
         assert words[2:, 0].tolist() == [VERSION, 16 | 3 << 16, 0, 32]
         half = np.array([[Command.KRON | VERSION << 8], [0], [9]], np.uint32)  # it never ends
         port.write(encode(Frame(Kind.DATA, 77, 2, 6, 1000, half, np.zeros(3, np.bool_), link=32)))
