@@ -25,6 +25,7 @@ def configurations(draw: st.DrawFn) -> CoreConfig:
     clock = draw(st.floats(min_value=1e-3, max_value=1e12))
     named = draw(st.sampled_from(list(CONFIGS.values())))
     if named.tensor_interval:
+        clock = draw(st.floats(min_value=1, max_value=2e9))
         states, links = (1 << draw(st.integers(2, 14)) for _ in range(2))
         return dataclasses.replace(named, clock_hz=clock, tensor_states=states, tensor_links=links)
     f, link = draw(st.integers(14, 16)), draw(st.sampled_from((32, 64, 128)))
