@@ -294,7 +294,7 @@ def changes_nothing(name: str, dut: Any, text: str, fault: str) -> bool:
     # A bit that is constant may be set to its own value.
     applied = re.sub(rf"-ctrl {SELECTED} {BITS} \d+ ", "", fault)
     with_fault, without = (
-        yosys.run(text, *one, "write_rtlil -readable {out}") for one in ([applied], [])
+        yosys.run(text, *passes, "write_rtlil -readable {out}") for passes in ([applied], [])
     )
     if with_fault == without:
         return True

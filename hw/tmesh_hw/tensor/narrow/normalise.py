@@ -117,10 +117,10 @@ def _shift_numbers(m: Module, times: Timetable, total: Value) -> Value:
 
     The entries beside the diagonal are doubled too. The second p is not shifted: it is the weight.
     """
-    found = _FORMAT.find_shift(total)
+    first_shift = _FORMAT.find_shift(total)
     is_doubled = times.spell(_SUMMED, (1, mark_slots([2, 3, 6, 7])))
-    later = Mux(times[_SUMMED + _TRACES[1]], 0, times.hold(_SUMMED, found) + is_doubled)
-    shift = register(m, Mux(times[_SUMMED], found, later)[: len(found)])
+    later = Mux(times[_SUMMED + _TRACES[1]], 0, times.hold(_SUMMED, first_shift) + is_doubled)
+    shift = register(m, Mux(times[_SUMMED], first_shift, later)[: len(first_shift)])
     shifted = Signal(signed(len(total) + WEIGHT_BITS + 1))
     m.d.comb += shifted.eq(register(m, total) << shift)
     # A number beyond ±4 saturates all the same, so two bits stand for all above.
