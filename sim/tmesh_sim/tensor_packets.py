@@ -14,7 +14,7 @@ from tmesh.core.isa.identity import PARTS
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
-from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, WIDTH, Option
+from tmesh.core.tensor.commands import FRACTION, WIDTH, Option
 from tmesh.core.tensor.golden import purify, weigh
 from tmesh.core.tensor.golden.quads import encode_quads, pack_hermitian
 from tmesh_sim import operands, tile_runs
@@ -88,14 +88,15 @@ def _draw_states(rng: np.random.Generator, count: int) -> IntArray:
 
 
 def _store(config: CoreConfig, command: Command, quads: IntArray, first: int = 0) -> list[Words]:
-    starts = range(0, len(quads), MAX_RECORDS)
-    return [build_packet(config, command, quads[n : n + MAX_RECORDS], 0, first + n) for n in starts]
+    size = config.tensor_records
+    starts = range(0, len(quads), size)
+    return [build_packet(config, command, quads[n : n + size], 0, first + n) for n in starts]
 
 
 def _read_states(config: CoreConfig, command: Command, count: int, options: int = 0) -> list[Words]:
     """Ask for the last `count` states."""
-    starts = range(config.tensor_states - count, config.tensor_states, MAX_RECORDS)
-    sizes = ((min(MAX_RECORDS, config.tensor_states - start), start) for start in starts)
+    starts = range(config.tensor_states - count, config.tensor_states, config.tensor_records)
+    sizes = ((min(config.tensor_records, config.tensor_states - start), start) for start in starts)
     return [packet(config, command, tensor.build_argument(n, options, at)) for n, at in sizes]
 
 
@@ -256,9 +257,9 @@ def _draw_hazards(config: CoreConfig, rng: np.random.Generator, section: int) ->
 
 def _fill_queues(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
     """Keep the solver busy, while many quads and then many packets queue behind it."""
-    matrices = pack_hermitian(operands.draw_solver_inputs(rng, MAX_RECORDS, 2, FRACTION))
+    matrices = pack_hermitian(operands.draw_solver_inputs(rng, config.tensor_records, 2, FRACTION))
     options = Option.SMALL | Option.VALUES | Option.VECTORS
-    longest = operands.integers(rng, (MAX_RECORDS, 16), WIDTH)
+    longest = operands.integers(rng, (config.tensor_records, 16), WIDTH)
     return [
         build_packet(config, Command.SOLVE, matrices, options),
         build_packet(config, Command.SOLVE, longest)[:-1],  # queued, and then dropped

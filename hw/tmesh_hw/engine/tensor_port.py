@@ -13,7 +13,6 @@ from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.isa.packets import Status
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import (
-    MAX_RECORDS,
     PASS_BITS,
     QUAD_BYTES,
     WIDTH,
@@ -34,8 +33,8 @@ from tmesh_hw.tensor.narrow.unit import NarrowUnit
 from tmesh_hw.tensor.wide.unit import WideUnit
 from tmesh_hw.vendor import vendor_of
 
-#: The most quads of a packet's body, and of its results.
-_MAX_QUADS, _MAX_RESULTS = 4 * MAX_RECORDS, 9 * MAX_RECORDS
+#: The most quads of a record in a packet's body, and of its results.
+_RECORD_QUADS, _RECORD_RESULTS = 4, 9
 
 #: The options, from the lowest on, that bear on the size or the address of a record.
 _SIZING_OPTIONS = Option.VECTORS.bit_length()
@@ -65,6 +64,8 @@ class TensorPort(wiring.Component):
         self._unit = (NarrowUnit if config.is_narrow else WideUnit)(config=config)
         self._beat_bits = len(Cat(self._unit.o.payload))
         self._quad_beats = 4 * WIDTH // self._beat_bits
+        self._max_quads = _RECORD_QUADS * config.tensor_records
+        self._results = range(_RECORD_RESULTS * config.tensor_records + 1)
         word = stream.Signature(word_layout(config.link))
         super().__init__(
             {
@@ -90,10 +91,10 @@ class TensorPort(wiring.Component):
             m.submodules.unit = vendor_of(platform).gate_clock(m, "unit", unit, ~self.idle)
         # Behind a short `ReplyWriter`, the narrow unit has few replies, and takes beats slowly.
         replies, ahead = (8, 8) if self.config.is_narrow else (MAX_REPLIES, 16)
-        beats = BlockQueue(self._beat_bits, depth=_MAX_QUADS * self._quad_beats, ahead=ahead)
+        beats = BlockQueue(self._beat_bits, depth=self._max_quads * self._quad_beats, ahead=ahead)
         m.submodules.beats = beats
         m.submodules.jobs = jobs = make_queue(self._lay_out_job(), platform, depth=8, needed=1)
-        m.submodules.owed = owed = Queue(range(_MAX_RESULTS + 1), depth=replies)
+        m.submodules.owed = owed = Queue(self._results, depth=replies)
 
         results = self._check_packets(m, beats.i, jobs.i)
         is_issuing = self._issue_orders(m, jobs.o, beats.o, unit.i)
@@ -119,7 +120,7 @@ class TensorPort(wiring.Component):
         order = self._unit.i.payload.shape()
         return struct(
             **{name: order[name].shape for name in ("address", "command", "options")},
-            count=range(_MAX_QUADS * self._quad_beats + 1),
+            count=range(self._max_quads * self._quad_beats + 1),
             operands=range(5),
             advances=1,
             is_good=1,
@@ -133,12 +134,12 @@ class TensorPort(wiring.Component):
         operands = self._look_up(m, header, QuadSpec.count_operands)
         records = header.last + 1
         expected, results = (
-            _multiply(m, records, each)
+            _multiply(m, records, each, self._results)
             for each in (operands, self._look_up(m, header, QuadSpec.count_results))
         )
         begins = delay_pulse(m, self.start.valid, 3)[-1]
         # Of the body's bytes, and of its beats. The first stops at the first negative number.
-        missing = Signal(range(-size - 1, QUAD_BYTES * _MAX_QUADS))
+        missing = Signal(range(-size - 1, QUAD_BYTES * self._max_quads))
         stored = Signal.like(jobs.payload.count)
         reading, has_ended, is_whole, is_beyond = Signal(), Signal(), Signal(), Signal()
         is_wanted, word = Signal(), self.i.payload
@@ -181,9 +182,7 @@ class TensorPort(wiring.Component):
             job.options.eq(header.options),
             job.count.eq(Mux(operands == 0, records, stored)),
             job.operands.eq(operands),
-            job.advances.eq(
-                self._look_up(m, header, lambda spec, n: spec.advances or n & Option.EACH)
-            ),
+            job.advances.eq(self._look_up(m, header, QuadSpec.count_addresses)),
             job.is_good.eq(is_whole & ~is_beyond),
         ]
         return results
@@ -296,8 +295,8 @@ def _exceed_limits(numbers: Sequence[Value], limits: Iterable[int]) -> list[Valu
     return flags
 
 
-def _multiply(m: Module, records: Value, quads: Value) -> Signal:
+def _multiply(m: Module, records: Value, quads: Value, shape: range) -> Signal:
     """Return a register with `records` · `quads`, from adders instead of a multiplier."""
-    product = Signal(range(_MAX_RESULTS + 1), reset_less=True)
+    product = Signal(shape, reset_less=True)
     m.d.sync += product.eq(sum(Mux(bit, records << n, 0) for n, bit in enumerate(quads)))
     return product

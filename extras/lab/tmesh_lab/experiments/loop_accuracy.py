@@ -3,11 +3,11 @@
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.config import CONFIGS
+from tmesh.core.config import CONFIGS, MAX_RECORDS
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, build_argument
+from tmesh.core.tensor.commands import FRACTION, Notes, build_argument
 from tmesh.core.tensor.golden import purify, reference, weigh
 from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.unit import TensorModel

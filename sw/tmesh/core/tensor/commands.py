@@ -26,7 +26,7 @@ import dataclasses
 import enum
 from typing import Any, NamedTuple
 
-from tmesh.core.config import CoreConfig
+from tmesh.core.config import MAX_RECORDS, CoreConfig
 from tmesh.core.isa.packets import AXES
 
 #: Fraction bits and all bits of a number, and the bytes of a quad.
@@ -34,9 +34,6 @@ FRACTION, WIDTH, QUAD_BYTES = 16, 18, 9
 
 #: Fields of a header's argument, lowest first. A packet has ``last + 1`` records.
 ARGUMENT = {"last": 8, "options": 8, "address": 16}
-
-#: The most records of a packet.
-MAX_RECORDS = 1 << ARGUMENT["last"]
 
 #: The quads of an operator. A rotation takes one quad of the same memory.
 OPERATOR_QUADS = 8
@@ -111,6 +108,7 @@ class Option(enum.IntFlag):
 
 
 # Operations on flags take microseconds, and each packet needs several.
+_EACH = Option.EACH.value
 _SMALL = Option.SMALL.value
 _VALUES = Option.VALUES.value
 _VECTORS = Option.VECTORS.value
@@ -141,6 +139,10 @@ class QuadSpec:
     advances: bool = False
     options: Option = Option(0)  # noqa: RUF009 (flags are immutable)
 
+    def count_addresses(self, options: int) -> int:
+        """Count the addresses from one record to the next, which are 1 or 0."""
+        return int(self.advances or options & _EACH)
+
     def count_operands(self, options: int) -> int:
         """Count the quads of a record in the body."""
         return 1 if options & _SMALL else self.operands
@@ -154,9 +156,12 @@ class QuadSpec:
     def accepts(self, argument: Any, config: CoreConfig) -> Any:
         """Tell whether a header's `argument`, an integer or an Amaranth value, is valid."""
         (_, options, address), last = split_argument(argument), argument & 0xFF
-        end = address + (last if self.advances else last * (options & Option.EACH.value))
+        end = address + (last if self.advances else last * (options & _EACH))
         has_options = options & (0xFF ^ self.options.value) == 0
-        return has_options & (end < list_capacities(config)[self.memory])
+        is_valid = has_options & (end < list_capacities(config)[self.memory])
+        if config.tensor_records < MAX_RECORDS:
+            is_valid &= last < config.tensor_records
+        return is_valid
 
 
 def list_capacities(config: CoreConfig) -> dict[str, int]:

@@ -76,6 +76,6 @@ def test_a_callers_own_packets_leave_no_stale_operators_in_use():
     job = draw_unitaries(rng, 4), draw_states(rng, 4), draw_pairs(rng, 4, 4)
     with ModelledBoard(LARGE) as board, open_core(board.device, LARGE) as device:
         device.evolve_pairs(*job)
-        other = TensorChannel(device.connection.client.send_requests, device.config.link)
+        other = TensorChannel(device.connection.client.send_requests, device.config)
         other.exchange(cut_packets(Command.PUT_OPERATORS, np.zeros((32, 4), int)))
         np.testing.assert_equal(device.evolve_pairs(*job), GOLDEN.evolve_pairs(*job))

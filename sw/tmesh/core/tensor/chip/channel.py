@@ -7,12 +7,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
+from tmesh.core.config import MAX_RECORDS, CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.requests import Replies, Request, Script, Words, cut_evenly
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import (
-    MAX_RECORDS,
     QUAD_BYTES,
     build_argument,
     count_words,
@@ -67,14 +66,18 @@ def cut_orders(command: Command, count: int, options: int = 0) -> tuple[Packet, 
 
 
 class TensorChannel:
-    """Exchanges packets by `PacketClient.send_requests`, in words of `link` bits.
+    """Exchanges packets by `PacketClient.send_requests`, with the engine of `config`.
 
     It leaves out a packet whose operators or links the engine still holds. Such packets must start
-    at multiples of `MAX_RECORDS`, so that only those with one address overlap.
+    at multiples of `MAX_RECORDS`, so that only those with one address overlap. It splits a packet
+    that is too long for the engine.
     """
 
-    def __init__(self, send: Callable[..., list[tuple[Replies, Words]]], link: int) -> None:
-        self._send, self._link = send, link
+    def __init__(
+        self, send: Callable[..., list[tuple[Replies, Words]]], config: CoreConfig
+    ) -> None:
+        self._send = send
+        self.config = config
         self._held: dict[tuple[Command, int], bytes] = {}
 
     def forget_memories(self) -> None:
@@ -85,6 +88,8 @@ class TensorChannel:
         """Send `packets`, and return the quads (m, 4) of all their results."""
         held, self._held = self._held, {}  # nothing is known unless all packets succeed
         remaining = _skip_held(packets, held)
+        if self.config.tensor_records < MAX_RECORDS:
+            remaining = _split_packets(remaining, self.config.tensor_records)
         results = bytearray()
         while some := list(itertools.islice(remaining, PACKETS_PER_EXCHANGE)):
             rows = [
@@ -104,7 +109,8 @@ class TensorChannel:
         All packets have equally many records, so zeros pad the last. Returns the results of each
         packet as a row, and that number of records.
         """
-        spec, packets = command.spec.quads, -(-x.rows // STREAMED_RECORDS)
+        spec = command.spec.quads
+        packets = -(-x.rows // min(STREAMED_RECORDS, self.config.tensor_records))
         assert spec is not None
         size = -(-x.rows // packets)
         sent, received = size * spec.count_operands(options), size * spec.count_results(options)
@@ -124,7 +130,7 @@ class TensorChannel:
 
     def _count_integers(self, quads: int) -> int:
         """Count the 32-bit integers of the words that hold so many `quads`."""
-        return count_words(quads, self._link) * self._link // 32
+        return count_words(quads, self.config.link) * self.config.link // 32
 
 
 class Chip(NamedTuple):
@@ -168,3 +174,19 @@ def _skip_held(
                 continue
             held[place] = body
         yield packet
+
+
+def _split_packets(packets: Iterable[Packet], size: int) -> Iterator[Packet]:
+    """Yield packets of at most `size` records, with the effect and the results of `packets`."""
+    for command, argument, body, results in packets:
+        records, options, address = split_argument(argument)
+        assert command.spec.quads is not None
+        stride, length = command.spec.quads.count_addresses(options), len(body) // records
+        for start in range(0, records, size):
+            count = min(size, records - start)
+            yield Packet(
+                command,
+                build_argument(count, options, address + start * stride),
+                body[start * length : (start + count) * length],
+                results // records * count,
+            )

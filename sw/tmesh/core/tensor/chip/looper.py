@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.config import MAX_RECORDS
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.chip.channel import Chip, Packet, cut_orders, cut_packets, require_range
 from tmesh.core.tensor.chip.link_order import order_pairs
 from tmesh.core.tensor.chip.sweeper import LATENCY, STEPS_PER_PACKET
@@ -100,7 +100,7 @@ def _list_skipping_weighs(program: CheckedProgram) -> list[tuple[int, int, IntAr
 
 
 def _list_packets(program: CheckedProgram, agents: int, links: int) -> Iterator[Packet]:
-    size = min(max(STEPS_PER_PACKET // (AXES * links), 1), tensor.MAX_RECORDS)
+    size = min(max(STEPS_PER_PACKET // (AXES * links), 1), MAX_RECORDS)
     has_levels = False
     for instruction in program:
         match instruction:

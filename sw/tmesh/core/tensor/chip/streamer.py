@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from tmesh.core.config import MAX_RECORDS
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import IntArray
@@ -16,7 +17,7 @@ from tmesh.core.tensor.chip.channel import (
     cut_packets,
     require_range,
 )
-from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
+from tmesh.core.tensor.commands import FRACTION, Notes, Option
 from tmesh.core.tensor.golden.algebra import identity
 from tmesh.core.tensor.golden.operations import Reply, block_diagonal, check_operand
 from tmesh.core.tensor.operands import packing

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from tmesh.core.config import CoreConfig
+from tmesh.core.config import MAX_RECORDS, CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
@@ -18,6 +18,7 @@ from tmesh.core.tensor.calls.unit import PlannedSweeps
 from tmesh.core.tensor.chip import streamer
 from tmesh.core.tensor.chip.channel import Chip, Packet, cut_orders, cut_packets, require_range
 from tmesh.core.tensor.chip.link_order import order_pairs
+from tmesh.core.tensor.chip.pages import repeat_pages
 from tmesh.core.tensor.commands import Notes
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.operands import packing
@@ -42,10 +43,21 @@ def run_pairs(
     chip: Chip, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
 ) -> tuple[IntArray, int, int]:
     """Do the work of `calls.pairs.run_pairs`."""
-    chip.require_room(states=len(states))
-    quads, links = _prepare_pairs(operators, pairs, len(states), chip.config.tensor_interval)
-    chip.require_room(operators=len(quads) // tensor.OPERATOR_QUADS)
-    return _sweep(chip, states, quads, _plan_pages(links, repeats, chip.config.tensor_links))
+    config = chip.config
+    quads, links = _prepare_pairs(operators, pairs, len(states), config.tensor_interval)
+    holds_operators = len(quads) <= config.tensor_operators * tensor.OPERATOR_QUADS
+    if holds_operators and len(states) <= config.tensor_states:
+        return _sweep(chip, states, quads, _plan_links(links, repeats, config.tensor_links))
+    most = len(pairs) if holds_operators else config.tensor_operators
+    states, saturated, vanished = states.copy(), 0, 0
+    for page in repeat_pages(pairs, repeats, config.tensor_states, most):
+        used = operators[page.rows] if len(operators) > 1 else operators
+        states[page.members], clipped, lost = run_pairs(
+            chip, used, states[page.members], page.groups, page.repeats
+        )
+        saturated += clipped
+        vanished += lost
+    return states, saturated, vanished
 
 
 @prepared
@@ -81,7 +93,7 @@ def plan_sweeps(chip: Chip, agents: int, links: ColouredLinks) -> PlannedSweeps:
     rows = np.column_stack([AXES * links.pairs, np.arange(count), weights]).astype(np.int64)
     ordered = _order_links(rows, AXES * agents, AXES * chip.config.tensor_interval)
     stored = list(cut_packets(Command.PUT_LINKS, ordered))
-    size = min(max(STEPS_PER_PACKET // (AXES * count), 1), tensor.MAX_RECORDS)
+    size = min(max(STEPS_PER_PACKET // (AXES * count), 1), MAX_RECORDS)
 
     def sweep(packed: IntArray, couplings: IntArray) -> tuple[IntArray, int]:
         require_range(all(map(FORMAT.holds, (packed, links.rotations, couplings))))
@@ -131,7 +143,7 @@ def _merge_operators(operators: IntArray) -> tuple[IntArray, IntArray]:
     return quads, np.array(places) * tensor.OPERATOR_QUADS
 
 
-def _plan_pages(links: IntArray, repeats: int, size: int) -> Iterator[Packet]:
+def _plan_links(links: IntArray, repeats: int, size: int) -> Iterator[Packet]:
     """Yield the packets that store `links` and step along them, `repeats` times over.
 
     Links beyond the memory's `size` pass through it in pages, while the states stay on the chip.

@@ -15,6 +15,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.calls.hyperedges import list_batches
 from tmesh.core.tensor.chip.channel import Chip, Packet, cut_orders, cut_packets, require_range
 from tmesh.core.tensor.chip.layout import PassPlan
+from tmesh.core.tensor.chip.pages import repeat_pages
 from tmesh.core.tensor.chip.sweeper import STEPS_PER_PACKET
 from tmesh.core.tensor.commands import PASS_BITS, Pass, TileRun
 from tmesh.core.tensor.golden.joint import IDENTITY
@@ -77,7 +78,30 @@ def run_hyperedges(
 ) -> tuple[IntArray, bool]:
     """Do the work of `calls.hyperedges.run_hyperedges`."""
     qubits = len(set(itertools.chain(*circuit.gates.pairs)))
-    chip.require_room(states=len(states) + 4 ** (qubits - 1))
+    block = 4 ** (qubits - 1)
+    chip.require_room(states=block + hyperedges.shape[1])
+    room = chip.config.tensor_states - block
+    if len(states) <= room:
+        stepped, has_flag = _step_hyperedges(chip, circuit, qubits, states, hyperedges, repeats)
+    else:
+        stepped, has_flag = states.copy(), False
+        for page in repeat_pages(hyperedges, repeats, room, len(hyperedges)):
+            stepped[page.members], has_flag = _step_hyperedges(
+                chip, circuit, qubits, stepped[page.members], page.groups, page.repeats
+            )
+            if has_flag:
+                break
+    if has_flag:
+        # A hyperedge that vanishes is bad input, and only the host can name it.
+        TwinUnit(chip.config).run_hyperedges(circuit, states, hyperedges, repeats)
+    require_range(not has_flag)
+    return stepped, False
+
+
+def _step_hyperedges(
+    chip: Chip, circuit: Circuit, qubits: int, states: IntArray, hyperedges: IntArray, repeats: int
+) -> tuple[IntArray, bool]:
+    """Return the new `states`, which all fit the engine, and whether any run has a flag."""
     start = chip.config.tensor_states - len(states)  # the qubits lie at the memory's end
     sweep = _prepare_sweep(chip.config, circuit, qubits, hyperedges, start)
     packets = itertools.chain(
@@ -86,11 +110,7 @@ def run_hyperedges(
         cut_packets(Command.GET_STATES, states[:, :0], address=start),
     )
     results = chip.channel.exchange(packets)
-    if has_flag := results[: -len(states)].any():
-        # A hyperedge that vanishes is bad input, and only the host can name it.
-        TwinUnit(chip.config).run_hyperedges(circuit, states, hyperedges, repeats)
-    require_range(not has_flag)
-    return results[-len(states) :], False
+    return results[-len(states) :], bool(results[: -len(states)].any())
 
 
 @prepared
