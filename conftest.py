@@ -81,12 +81,6 @@ def pdk() -> None:
         pytest.skip("PDK_ROOT names no checkout of IHP-Open-PDK")
 
 
-@pytest.fixture(scope="session")
-def placer(pdk: None) -> None:
-    """Skip a test without those files, or without the placer."""
-    pytest.importorskip("coloquinte", reason="coloquinte has no wheels beyond Python 3.12")
-
-
 def pytest_sessionstart() -> None:
     """Stop if the installed entry points are old, since the extras would then seem deleted."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8")).get("project", {})

@@ -10,6 +10,9 @@ from tmesh_hw.export import TOP
 from tmesh_hw.vendor import Sg13g2
 from tmesh_hw.vendor.sg13g2 import CLOCK_GATE
 
+#: The command that tells Yosys the pins of the SRAMs and of the clock gate.
+READ_MACROS = f"read_verilog -lib {Sg13g2.models}"
+
 
 class SpecialCells(NamedTuple):
     """The cells of a library that synthesis must be told about.
@@ -71,14 +74,11 @@ def map_to_library(
     write: str,
     *,
     unused: Sequence[str] = (),
-    is_driven: bool = True,
 ) -> str:
     """Map a flat design of generic gates, with the clock gates of `insert_gates`, to a `library`.
 
     `script` has ABC's commands, and `write` is the command of Yosys whose output is returned.
     ABC chooses no cell that matches a pattern in `unused`.
-    Unless the logic `is_driven`, ABC takes registers for infinitely strong, and gives them no
-    buffers. A later step must then add these.
     """
     with tempfile.TemporaryDirectory() as folder:
         rule = Path(folder, "gates.v")
@@ -91,13 +91,12 @@ def map_to_library(
         )
         linked = Path(folder, "cells.lib")  # Yosys would split a path at its spaces
         linked.symlink_to(library.resolve())
-        options = f"-constr {drive}" if is_driven else ""
+        options = f"-constr {drive}"
         options += "".join(f" -dont_use {pattern}" for pattern in unused)
         return yosys.run(
             rtlil,
-            Sg13g2.synthesis[0],
+            READ_MACROS,
             f"read_liberty -lib -overwrite {linked}",
-            "simplemap t:$ne",
             f"dfflibmap -liberty {linked}",
             f"abc -liberty {linked} {options} -script {script}",
             "opt_clean",

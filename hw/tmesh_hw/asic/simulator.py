@@ -1,190 +1,305 @@
-"""A simulator of netlists that counts the toggles of each net.
+"""A simulator of a netlist of SG13G2's cells and SRAMs, in which no cell has a delay.
 
-It is driven by events, so cells behind a stopped clock cost no time. Cells have no delay.
+It is driven by events, so the cells behind a stopped clock cost no time. The nets are numbered so
+that logic follows its inputs. One pass over the changed ones then settles all logic.
 """
 
-import functools
-import re
-from typing import Any
+import graphlib
+import itertools
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled, inlined, subroutine
 from tmesh.support.errors import SimulationError
-from tmesh_hw.asic.library import find_cell
+from tmesh_hw.asic.cell_models import CLOCK_GATE, LOGIC, OUTSIDE, list_drivers
+from tmesh_hw.asic.library import CellType
 from tmesh_hw.asic.netlist import Netlist
-from tmesh_hw.vendor.sg13g2 import BITS, ROWS, SRAM
-from tmesh_sim.payload_rows import fields, pack, unpack
+from tmesh_hw.vendor.sram import MACROS
 
-#: The kinds of nodes. A node drives the net of its number, and a macro has one for each port.
-LOGIC, _GATE, _REGISTER, _PORT = range(4)
+#: Two further kinds of drivers, each with a net of its own that only watches a clock: all registers
+#: on that clock, and a port of an SRAM.
+_BANK, _SRAM_PORT = OUTSIDE + 1, OUTSIDE + 2
 
-#: The pins of a macro's port that select the kind of access.
-CONTROLS = ("MEN", "WEN", "REN")
-_ADDRESS_BITS = (ROWS - 1).bit_length()
-_BUSES = {"ADDR": _ADDRESS_BITS, "DIN": BITS, "BM": BITS, "DOUT": BITS}
-_PORT_PINS = (*CONTROLS, *(f"{bus}[{n}]" for bus, bits in _BUSES.items() for n in range(bits)))
+#: The most rows of an SRAM, and the most bits of its word and of its address.
+_ROWS, _WORD_BITS = max(MACROS), max(map(max, MACROS.values()))
+_ADDRESS_BITS = (_ROWS - 1).bit_length()
+
+#: The pins of an SRAM's port, and the place of each bus among them.
+_BUSES = {"ADDR": _ADDRESS_BITS, "DIN": _WORD_BITS, "BM": _WORD_BITS, "DOUT": _WORD_BITS}
+_PINS = ["MEN", "WEN", "REN", *(f"{bus}[{n}]" for bus, bits in _BUSES.items() for n in range(bits))]
+_MEN, _WEN, _REN = range(3)
+_ADDR, _DIN, _BM, _DOUT = (_PINS.index(f"{bus}[0]") for bus in _BUSES)
+
+#: The nets of missing inputs of an SRAM, which are low, and of its missing outputs.
+_LOW, _OPEN = "$low", "$open"
+
+#: A flag marks each group of this many nets in which one has a new input.
+_GROUP = 32
+
+#: In a net's `states`, this bit has its driver's last clock, or the latch of a clock gate.
+_HELD = 7
 
 
-@functools.cache
-def tabulate(function: str, inputs: tuple[str, ...]) -> list[int]:
-    """Return the values of a Liberty expression. Input k is bit k of the list's index."""
-    if not re.fullmatch(r"[\w\s!*&+^()]+", function):
-        raise SimulationError(f"a cell has the unknown function {function!r}")
-    code = function.translate(str.maketrans("!*+", "~&|"))
-    rows = ({pin: n >> k & 1 for k, pin in enumerate(inputs)} for n in range(64))
-    return [eval(code, {"__builtins__": {}}, row) & 1 for row in rows]
+class _Node(NamedTuple):
+    """The driver of a net: its kind, the nets at its inputs, and its truth table.
+
+    The `table` of a bank or an SRAM's port is its number.
+    """
+
+    kind: int
+    inputs: tuple[str, ...] = ()
+    table: int = 0
+
+
+class _Graph(NamedTuple):
+    """A netlist by the names of its nets.
+
+    nodes: the driver of each net, in the order in which a pass must visit them.
+    banks: the nets at D and Q of each bank's registers. ports: the nets at each port's `_PINS`.
+    """
+
+    nodes: dict[str, _Node]
+    banks: list[list[tuple[str, str]]]
+    ports: list[list[str]]
+
+
+class _Circuit(NamedTuple):
+    """The arrays of a simulation, most of them by net.
+
+    starts, loads: the inputs that a net drives, each as ``net << 3 | input``, lie in `loads` from
+        its entry of `starts` on.
+    states: the bits at a driver's inputs, and `_HELD`.
+    banks, registers: the nets at D and Q of a bank's registers lie in `registers` from its entry of
+        `banks` on.
+    ports: the nets at the `_PINS` of each port. words: the contents of each SRAM.
+    """
+
+    kinds: Any
+    tables: Any
+    starts: Any
+    loads: Any
+    states: Any
+    values: Any
+    is_dirty: Any
+    is_group_dirty: Any
+    banks: Any
+    registers: Any
+    ports: Any
+    words: Any
 
 
 class GateSimulator:
-    """Runs a `netlist` like a `VerilatedCore`. Registers and macros start with random bits.
+    """Runs a `netlist` of the cells `library` on its port `clock`.
 
-    `layouts` are those of the input and output payloads. `toggles` counts the transitions of each
-    net, whose index is in `nets`. At the index of a register's output, `unclocked` counts the
-    transitions of its input while its clock is low. `accesses` counts the cycles of each macro's
-    two ports, by the bits of `CONTROLS`.
+    Registers and SRAMs start with random bits from `seed`, and all inputs start low.
     """
 
-    def __init__(self, layouts: tuple[Any, Any], netlist: Netlist) -> None:
-        self._i, self._o = map(fields, layouts)
-        cells, rng = list(netlist.cells.values()), np.random.default_rng(0)
-        nodes: list[tuple[str, int, list[str], list[int]]] = []  # net, kind, inputs, truth table
-        for cell in (cells[n] for n in netlist.order if cells[n].kind != SRAM):
-            pins = find_cell(cell.kind).pins
-            inputs = tuple(sorted((p for p in pins if not pins[p].output), key="CLK".__ne__))
-            (output,) = cell.pins.keys() - inputs
-            kind, function = LOGIC, pins[output].function
-            if output == "GCLK":
-                kind, function = _GATE, "+".join(inputs[1:])
-            elif cell.is_clocked:
-                kind, function = _REGISTER, "D" if output == "Q" else "!D"
-            sources = [cell.pins[pin] for pin in inputs]
-            nodes.append((cell.pins[output], kind, sources, tabulate(function, inputs)))
-        ports = [(cell.pins, side) for cell in cells if cell.kind == SRAM for side in "AB"]
-        for n, (wired, side) in enumerate(ports):
-            nodes.append((f"port{n}", _PORT, [wired[f"{side}_CLK"]], [0] * 64))
-        self.nets = nets = {node[0]: n for n, node in enumerate(nodes)}
+    def __init__(
+        self, netlist: Netlist, library: Mapping[str, CellType], clock: str, seed: int = 0
+    ) -> None:
+        self._netlist = netlist
+        graph = _read_graph(netlist, library)
+        self._nets = {net: number for number, net in enumerate(graph.nodes)}
+        rng = np.random.default_rng(seed)
+        self._circuit = circuit = _build_circuit(graph, self._nets, rng)
+        self._clock = self._find_nets(clock)[0]
+        stored = np.union1d(circuit.registers[:, 1], circuit.ports[:, _DOUT:])
+        _toggle_nets(stored[rng.random(len(stored)) < 0.5], *circuit)
+        self.cycles = 0
 
-        def number(name: str) -> int:
-            return nets.setdefault(netlist.copies.get(name, name), len(nets))
+    def _find_nets(self, port: str) -> IntArray:
+        return np.array([self._nets[net] for net in self._netlist.list_bits(port)], np.int64)
 
-        self._pins = {
-            port: np.array([number(f"{port}[{n}]" if bits > 1 else port) for n in range(bits)])
-            for port, (_, bits) in netlist.ports.items()
-        }
-        wiring = [[number(wired[f"{side}_{pin}"]) for pin in _PORT_PINS] for wired, side in ports]
-        loads = [(number(x), n << 3 | k) for n, it in enumerate(nodes) for k, x in enumerate(it[2])]
-        sources, sinks = np.array(sorted(loads), np.uint32).T.copy()
-        tables = np.packbits([node[3] for node in nodes], axis=1, bitorder="little")
-        kinds = np.array([node[1] for node in nodes], np.uint8)
-        self._values, counts = np.zeros(len(nets), np.uint8), np.zeros((2, len(nets)), np.int64)
-        self.toggles, self.unclocked = counts
-        self.accesses, self.cycles = np.zeros((len(ports), 8), np.int64), 0
-        starts = np.searchsorted(sources, np.arange(len(nets) + 1)).astype(np.uint32)
-        words = rng.integers(0, 2, (len(ports) // 2, ROWS, BITS), np.uint8)
-        dirty = (np.arange(-(-len(nodes) // 8) * 8) < len(nodes)).astype(np.uint8)
-        self._arrays = (
-            *(kinds, tables.view(np.uint64)[:, 0].copy(), starts, sinks, np.zeros_like(kinds)),
-            *(dirty, self._values, counts),
-            *(np.array(wiring, np.int64).reshape(-1, len(_PORT_PINS)), words, self.accesses),
-        )
-        is_set = (kinds == _REGISTER) & (rng.random(len(kinds)) < 0.5)
-        _settle(np.flatnonzero(is_set), *self._arrays)
-        self._drive(m_axis_tready=1)
-        self.wait(2)
-        self._drive(aresetn=1)
-        self.wait(2)
+    def drive(self, port: str, value: int) -> None:
+        """Give the input `port` a `value`, until the next call."""
+        nets = self._find_nets(port)
+        bits = [value >> place & 1 for place in range(len(nets))]
+        _toggle_nets(nets[self._circuit.values[nets] != bits], *self._circuit)
 
-    def _drive(self, **ports: int) -> None:
-        bits = ((net, x >> n) for p, x in ports.items() for n, net in enumerate(self._pins[p]))
-        changed = [net for net, bit in bits if self._values[net] != bit & 1]
-        _settle(np.array(changed, np.int64), *self._arrays)
+    def read(self, port: str) -> int:
+        """Return the present value of a `port`."""
+        bits = self._circuit.values[self._find_nets(port)].tolist()
+        return sum(bit << place for place, bit in enumerate(bits))
 
-    def _read(self, port: str) -> int:
-        return sum(bit << n for n, bit in enumerate(self._values[self._pins[port]].tolist()))
+    def run(self, source: str, levels: Any, probe: str) -> Any:
+        """Run a cycle for each of the `levels` of the input `source`, which has one bit.
 
-    def wait(self, clocks: int) -> None:
-        """Run `clocks` cycles with the present inputs."""
-        for _ in range(2 * clocks):
-            _settle(self._pins["aclk"], *self._arrays)
-        self.cycles += clocks
-
-    def run(self, inputs: IntArray, answers: int, patience: int) -> tuple[IntArray, int]:
-        """Send the rows `inputs`; return that many `answers`, and the number of cycles taken.
-
-        Raises `SimulationError` after `patience` cycles without a transfer.
+        Returns the bit at the output `probe` after each cycle.
         """
-        words, replies = [pack(row, self._i) for row in inputs[::-1]], list[IntArray]()
-        start = moved = self.cycles
-        while words or len(replies) < answers:
-            self._drive(s_axis_tvalid=bool(words), **({"s_axis_tdata": words[-1]} if words else {}))
-            if words and self._read("s_axis_tready"):
-                moved, _ = self.cycles, words.pop()
-            if self._read("m_axis_tvalid"):
-                moved = self.cycles
-                replies.append(unpack(self._read("m_axis_tdata"), self._o))
-            self.wait(1)
-            if self.cycles - moved > patience:
-                raise SimulationError(f"the netlist made no progress for {patience} cycles")
-        self._drive(s_axis_tvalid=0)
-        return np.array(replies[:answers]).reshape(answers, len(self._o)), self.cycles - start
+        (source_net,), (probe_net,) = self._find_nets(source), self._find_nets(probe)
+        levels = np.ascontiguousarray(levels, np.uint8)
+        self.cycles += len(levels)
+        return _run_cycles(self._clock, source_net, levels, probe_net, *self._circuit)
 
-    def close(self) -> None:
-        """Do nothing: unlike Verilator's model, this one holds only arrays."""
+
+def _read_graph(netlist: Netlist, library: Mapping[str, CellType]) -> _Graph:
+    logic, clocked = dict[str, _Node](), dict[str, _Node]()
+    banks, ports = dict[str, list[tuple[str, str]]](), list[list[str]]()
+    unused = {pin: _OPEN if "DOUT" in pin else _LOW for pin in _PINS}
+    for cell in netlist.cells.values():
+        if cell.is_macro:
+            for side in "AB":
+                clock = cell.pins[f"{side}_CLK"]
+                clocked[f"$port{len(ports)}"] = _Node(_SRAM_PORT, (clock,), len(ports))
+                ports.append([cell.pins.get(f"{side}_{pin}", unused[pin]) for pin in _PINS])
+        elif cell.is_clocked:
+            banks.setdefault(cell.pins["CLK"], []).append((cell.pins["D"], cell.pins["Q"]))
+        else:
+            for output, kind, inputs, table in list_drivers(cell, library):
+                sources = tuple(cell.pins[pin] for pin in inputs)
+                logic[cell.pins[output]] = _Node(kind, sources, table)
+    clocked |= {f"$bank{n}": _Node(_BANK, (clock,), n) for n, clock in enumerate(banks)}
+
+    nets = {net for cell in netlist.cells.values() for net in cell.pins.values()}
+    nets.update(*map(netlist.list_bits, netlist.ports), [_LOW, _OPEN])
+    nodes = dict.fromkeys(sorted(nets - logic.keys()), _Node(OUTSIDE))
+    sorter = graphlib.TopologicalSorter({net: node.inputs for net, node in logic.items()})
+    try:
+        nodes |= {net: logic[net] for net in sorter.static_order() if net in logic}
+    except graphlib.CycleError as error:
+        raise SimulationError(f"the netlist has a loop of logic at {error.args[1][0]}") from None
+    return _Graph(nodes | clocked, list(banks.values()), ports)
+
+
+def _build_circuit(graph: _Graph, nets: Mapping[str, int], rng: np.random.Generator) -> _Circuit:
+    """Return a circuit whose nets are all low, and whose logic is due for a first evaluation."""
+    nodes = graph.nodes.values()
+    loads = sorted(
+        (nets[source], net << 3 | place)
+        for net, node in enumerate(nodes)
+        for place, source in enumerate(node.inputs)
+    )
+    sources, targets = np.array(loads, np.uint32).T
+    kinds = np.array([node.kind for node in nodes], np.uint8)
+    groups = -(-len(nodes) // _GROUP)
+
+    def number(rows: Iterable[Sequence[str]], width: int) -> IntArray:
+        return np.array([nets[net] for row in rows for net in row], np.int64).reshape(-1, width)
+
+    return _Circuit(
+        kinds=kinds,
+        tables=np.array([node.table for node in nodes], np.uint64),
+        starts=np.searchsorted(sources, np.arange(len(nodes) + 1)).astype(np.uint32),
+        loads=targets.copy(),
+        states=np.zeros_like(kinds),
+        values=np.zeros_like(kinds),
+        is_dirty=np.pad(kinds == LOGIC, (0, groups * _GROUP - len(nodes))),
+        is_group_dirty=np.ones(groups, np.bool_),
+        banks=np.cumsum([0, *map(len, graph.banks)]),
+        registers=number(itertools.chain(*graph.banks), 2),
+        ports=number(graph.ports, len(_PINS)),
+        words=rng.integers(2, size=(len(graph.ports) // 2, _ROWS, _WORD_BITS), dtype=np.uint8),
+    )
 
 
 @compiled
-def _settle(first: Any, *arrays: Any) -> None:
-    """Toggle the nets `first`, and propagate that until no register or macro sees a clock edge.
+def _toggle_nets(nets: Any, *arrays: Any) -> None:
+    circuit = _Circuit(*arrays)
+    due = np.empty(2 * len(circuit.values), np.int64)
+    due[: len(nets)] = nets
+    _settle(circuit, due, len(nets))
 
-    A node's `state` has its inputs, and in bit 7 its last clock, or a clock gate's latch.
+
+@compiled
+def _run_cycles(clock: int, source: int, levels: Any, probe: int, *arrays: Any) -> Any:
+    circuit = _Circuit(*arrays)
+    due = np.empty(2 * len(circuit.values), np.int64)
+    seen = np.empty_like(levels)
+    for cycle, level in enumerate(levels):
+        if circuit.values[source] != level:
+            due[0] = source
+            _settle(circuit, due, 1)
+        for _ in range(2):
+            due[0] = clock
+            _settle(circuit, due, 1)
+        seen[cycle] = circuit.values[probe]
+    return seen
+
+
+@subroutine
+def _settle(circuit: Any, due: Any, count: int) -> None:
+    """Toggle the first `count` nets of `due`, and go on until no clock has a new edge.
+
+    An edge passes the whole clock tree before any register follows it, so none sees a race.
     """
-    kinds, tables, starts, sinks, state, dirty, values, counts, wiring, words, accesses = arrays
+    while True:
+        for place in range(count):
+            _toggle(circuit, due[place])
+        count = 0
+        for group in range(len(circuit.is_group_dirty)):
+            if circuit.is_group_dirty[group]:
+                count = _evaluate_group(circuit, group, due, count)
+                circuit.is_group_dirty[group] = False
+        if not count:
+            return
 
-    def toggle(net: int) -> None:
-        values[net] ^= 1
-        counts[0, net] += 1
-        for k in range(starts[net], starts[net + 1]):
-            node, pin = sinks[k] >> 3, sinks[k] & 7
-            state[node] ^= 1 << pin
-            dirty[node] = 1
-            # An edge passes all clock gates before any register follows it, so bit 0 is up to date.
-            if kinds[node] == _REGISTER and pin == 1:
-                counts[1, node] += ~state[node] & 1
 
-    due, eights = list(first), dirty.view(np.uint64)
-    while due:
-        for net in due:
-            toggle(net)
-        due, clocked = due[:0], due[:0]
-        for eight in range(len(eights)):
-            for node in range(8 * eight, 8 * eight + 8 * (eights[eight] != 0)):
-                if not dirty[node]:
-                    continue
-                dirty[node], (held, inputs) = 0, divmod(np.int64(state[node]), 128)
-                value = np.int64(tables[node] >> np.uint64(inputs)) & 1
-                if kinds[node] == _GATE:
-                    held = held if inputs & 1 else value
-                    state[node], value = inputs | held << 7, held & inputs
-                if kinds[node] >= _REGISTER:
-                    state[node] = inputs | (inputs & 1) << 7
-                    if inputs & 1 > held and kinds[node] == _PORT:
-                        clocked.append(node - len(kinds) + len(wiring))
-                    elif inputs & 1 > held and value != values[node]:
-                        due.append(node)
-                elif value != values[node]:
-                    toggle(node)
-        written = -1
-        for port in clocked:
-            bits, buses = values[wiring[port]], wiring[port, -3 * BITS :].reshape(3, BITS)
-            accesses[port, bits[0] + 2 * bits[1] + 4 * bits[2]] += 1
-            row = (bits[3 : -3 * BITS] << np.arange(_ADDRESS_BITS)).sum()
-            word, place = words[port // 2, row], port // 2 * ROWS + row
-            for bit in range(BITS * bits[0]):
-                # A read of the word that the first port writes is undefined.
-                if bits[2] and word[bit] ^ (place == written) != values[buses[2, bit]]:
-                    due.append(buses[2, bit])
-                if bits[1] and values[buses[1, bit]]:
-                    word[bit] = values[buses[0, bit]]
-            written = place if bits[0] and bits[1] else -1
+@subroutine
+def _evaluate_group(circuit: Any, group: int, due: Any, count: int) -> int:
+    """Update a group's logic. Add the clocked nets that must toggle to the `count` in `due`."""
+    for net in range(group * _GROUP, (group + 1) * _GROUP):
+        if not circuit.is_dirty[net]:
+            continue
+        circuit.is_dirty[net] = False
+        kind, state, table = circuit.kinds[net], circuit.states[net], circuit.tables[net]
+        if kind == LOGIC:
+            if table >> state & np.uint64(1) != circuit.values[net]:
+                _toggle(circuit, net)
+            continue
+        held, inputs = divmod(np.int64(state), 1 << _HELD)
+        clock = inputs & 1
+        if kind == CLOCK_GATE:
+            held = held if clock else inputs >> 1
+            circuit.states[net] = inputs | held << _HELD
+            if held & clock != circuit.values[net]:
+                _toggle(circuit, net)
+            continue
+        circuit.states[net] = inputs | clock << _HELD
+        if clock > held and kind == _BANK:
+            count = _clock_bank(circuit, np.int64(table), due, count)
+        elif clock > held:
+            count = _clock_sram(circuit, np.int64(table), due, count)
+    return count
+
+
+@inlined
+def _toggle(circuit: Any, net: int) -> None:
+    circuit.values[net] ^= 1
+    for load in range(circuit.starts[net], circuit.starts[net + 1]):
+        target = circuit.loads[load] >> 3
+        circuit.states[target] ^= 1 << (circuit.loads[load] & 7)
+        circuit.is_dirty[target] = True
+        circuit.is_group_dirty[target // _GROUP] = True
+
+
+@subroutine
+def _clock_bank(circuit: Any, bank: Any, due: Any, count: int) -> int:
+    for register in range(circuit.banks[bank], circuit.banks[bank + 1]):
+        d, q = circuit.registers[register, 0], circuit.registers[register, 1]
+        due[count] = q
+        count += circuit.values[d] != circuit.values[q]
+    return count
+
+
+@subroutine
+def _clock_sram(circuit: Any, port: Any, due: Any, count: int) -> int:
+    """Clock a `port`. A read of the word that the other port writes gives the opposite bits."""
+    values, pins, other = circuit.values, circuit.ports[port], circuit.ports[port ^ 1]
+    if not values[pins[_MEN]]:
+        return count
+    row = 0
+    collides = bool(values[other[_MEN]] and values[other[_WEN]])
+    for bit in range(_ADDRESS_BITS):
+        row |= (1 << bit) if values[pins[_ADDR + bit]] else 0
+        collides &= values[pins[_ADDR + bit]] == values[other[_ADDR + bit]]
+    word = circuit.words[port // 2, row]
+    for bit in range(_WORD_BITS):
+        if values[pins[_WEN]] and values[pins[_BM + bit]]:
+            word[bit] = values[pins[_DIN + bit]]
+        if values[pins[_REN]] and (word[bit] != values[pins[_DOUT + bit]]) != collides:
+            due[count] = pins[_DOUT + bit]
+            count += 1
+    return count

@@ -13,10 +13,10 @@ from typing import Any
 
 from amaranth import Module, Signal
 from amaranth.lib import data, stream, wiring
-from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.link.wire import BYTE
+from tmesh_hw.vendor import vendor_of
 
 #: Bytes of the longest block, without its code.
 LONGEST = 254
@@ -87,8 +87,7 @@ class CobsEncoder(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.block = memory = Memory(shape=8, depth=256, init=[])
-        write, read = memory.write_port(), memory.read_port()
+        write, read = vendor_of(platform).add_memory(m, "block", 8, 256)
         i, o = self.i, self.o
         count = Signal(8)
         sent = Signal(8)

@@ -10,12 +10,12 @@ from typing import Any
 
 from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import stream, wiring
-from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.frames import POSITION_BITS
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.layouts import word_layout
+from tmesh_hw.vendor import vendor_of
 
 #: The largest queue depth for which wrapping positions can still be ordered.
 DEEPEST = 1 << (POSITION_BITS - 2)
@@ -69,9 +69,8 @@ class CommitQueue(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        memory = Memory(shape=word_layout(self.link), depth=self.depth, init=[])
-        m.submodules.memory = memory
-        write, read = memory.write_port(), memory.read_port()
+        word = word_layout(self.link)
+        write, read = vendor_of(platform).add_memory(m, "memory", word, self.depth)
         taken = Signal(self.position_bits)
         following = Signal(self.position_bits)
         enters = Signal()
@@ -145,9 +144,8 @@ class ReplayQueue(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        memory = Memory(shape=word_layout(self.link), depth=self.depth, init=[])
-        m.submodules.memory = memory
-        write, read = memory.write_port(), memory.read_port()
+        word = word_layout(self.link)
+        write, read = vendor_of(platform).add_memory(m, "memory", word, self.depth)
         written = Signal(self.position_bits)
         kept = Signal(self.position_bits)
         following, settle, back, apply = Signal(self.position_bits), Signal(3), Signal(), Signal()

@@ -18,10 +18,15 @@ FEWEST = 3
 _BITS = 10
 
 
-def _check_divisor(divisor: int) -> int:
-    if operator.index(divisor) < FEWEST:
+def _check_divisor(divisor: int | Signal) -> int | Signal:
+    if not isinstance(divisor, Signal) and operator.index(divisor) < FEWEST:
         raise InvalidInput(f"divisor must be at least {FEWEST}, not {divisor!r}")
     return divisor
+
+
+def _list_counts(divisor: int | Signal) -> range:
+    """Return the values of a counter of the cycles within a bit."""
+    return range(1 << len(divisor) if isinstance(divisor, Signal) else divisor)
 
 
 class UartReceiver(wiring.Component):
@@ -32,7 +37,7 @@ class UartReceiver(wiring.Component):
 
     Parameters
     ----------
-    divisor: clock cycles per bit, at least 3.
+    divisor: clock cycles per bit, at least 3. A signal may change only while the line is idle.
 
     Members
     -------
@@ -40,7 +45,7 @@ class UartReceiver(wiring.Component):
     o: stream of bytes, without back pressure
     """
 
-    def __init__(self, *, divisor: int) -> None:
+    def __init__(self, *, divisor: int | Signal) -> None:
         self.divisor = _check_divisor(divisor)
         super().__init__({"rx": In(1, init=1), "o": Out(stream.Signature(BYTE, always_ready=True))})
 
@@ -49,7 +54,7 @@ class UartReceiver(wiring.Component):
         line = Signal(init=1)
         m.submodules.synchroniser = FFSynchronizer(self.rx, line, init=1)
         # Samples that are left of a byte: the start bit, data, the stop bit.
-        clock = Signal(range(self.divisor))
+        clock = Signal(_list_counts(self.divisor))
         left = Signal(range(1 + _BITS))
         m.d.sync += self.o.valid.eq(0)
         with m.If(left == 0):
@@ -74,7 +79,7 @@ class UartTransmitter(wiring.Component):
 
     Parameters
     ----------
-    divisor: clock cycles per bit, at least 3.
+    divisor: clock cycles per bit, at least 3. A signal may change only while the line is idle.
 
     Members
     -------
@@ -82,13 +87,13 @@ class UartTransmitter(wiring.Component):
     tx: the line
     """
 
-    def __init__(self, *, divisor: int) -> None:
+    def __init__(self, *, divisor: int | Signal) -> None:
         self.divisor = _check_divisor(divisor)
         super().__init__({"i": In(stream.Signature(BYTE)), "tx": Out(1, init=1)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        clock = Signal(range(self.divisor))
+        clock = Signal(_list_counts(self.divisor))
         left = Signal(range(1 + _BITS))
         later = Signal(_BITS - 1)
         ends = clock == 0

@@ -146,10 +146,10 @@ def test_an_empty_or_cut_file_gives_no_figure(read, text, save):
 
 
 def describe_cell(inputs, output="", function=""):
-    pins = {name: Pin(False, 0, 0, 0, "", {}) for name in inputs}
+    pins = {name: Pin(False, "") for name in inputs}
     if output:
-        pins[output] = Pin(True, 0, 0, 0, function, {})
-    return CellType(0, 0, pins, 1.2)
+        pins[output] = Pin(True, function)
+    return CellType(0, pins)
 
 
 LIBRARY = {

@@ -14,7 +14,6 @@ from cobs import cobs
 
 from tmesh.core.isa.frames import POSITION_BITS, Kind
 from tmesh.core.link import Frame, encode
-from tmesh.support.errors import NotSupported
 from tmesh_hw.link import (
     CobsDecoder,
     CobsEncoder,
@@ -254,10 +253,6 @@ def test_bad_parameters_are_named(make: Callable[[], Any], reason: str) -> None:
 @pytest.mark.parametrize("name", VENDORS)
 def test_the_synthesised_link_loses_and_repeats_nothing(name: str) -> None:
     """Its queues are the vendor's block memories, and their ports follow special rules."""
-    try:
-        VENDORS[name].passes()
-    except NotSupported as reason:
-        pytest.skip(str(reason))
     board = bad_wire.loopback_board(32, depth=32, vendor=VENDORS[name])
     carried = bad_wire.carry(board, 32, 8_000, 1e-3, seed=1)
     assert carried.wrong == 0 < carried.faults

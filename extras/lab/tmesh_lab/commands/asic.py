@@ -1,4 +1,4 @@
-"""`tmesh measure asic`: area, clock and energy of designs in an open 130 nm process."""
+"""`tmesh measure asic`: designs in an open 130 nm process, synthesised or laid out."""
 
 from pathlib import Path
 from typing import Annotated
@@ -13,24 +13,14 @@ def asic(
     blocks: Annotated[
         list[str] | None,
         typer.Argument(
-            help="Tensor engines or blocks to measure, such as ulx3s-25f-tensor or 'cordic f=16'. "
+            help="Blocks to measure, such as 'cordic f=16', or the chip, sg13g2-tensor. "
             "Default: a built-in selection of blocks."
         ),
-    ] = None,
-    layout: Annotated[
-        Path | None,
-        typer.Option(help="Write the blocks for LibreLane to this folder, and measure nothing."),
-    ] = None,
-    picture: Annotated[
-        Path | None, typer.Option(help="Draw the placed cells of the first block to this file.")
     ] = None,
     proof: Annotated[
         bool, typer.Option(help="Prove each netlist equal to its source, for up to 20 minutes.")
     ] = True,
     json_path: JsonPath = Path("build/asic.json"),
-    glitches: Annotated[
-        bool, typer.Option("--glitches", help="Also measure each block's energy with cell delays.")
-    ] = False,
     routed: Annotated[
         bool,
         typer.Option(
@@ -47,29 +37,19 @@ def asic(
         ),
     ] = False,
 ) -> None:
-    """Measure the area, clock rate and energy of designs in SG13G2, an open 130 nm ASIC process.
+    """Count the cells of designs in SG13G2, an open 130 nm ASIC process, after synthesis.
 
-    Each design is synthesised, placed and simulated. A netlist without a memory macro is also
-    formally checked against its source. An engine takes half an hour.
-    A block's area counts its cells and macros. An operation of relax is one row in one lane.
-    Set the environment variable PDK_ROOT to a checkout of IHP-Open-PDK.
+    A block's netlist is also formally checked against its source. For clocks and energies, lay a
+    design out. Set the environment variable PDK_ROOT to a checkout of IHP-Open-PDK.
     """
-    from tmesh_lab.asic.report import BLOCKS, layouts, report
-
     if margins and not routed:
         raise InvalidInput("--margins needs --routed")
+    check_outputs(json_path)
     if routed:
-        if layout or picture or glitches:
-            raise InvalidInput("--routed takes neither --layout, --picture nor --glitches")
         from tmesh_lab.experiments.layouts import report_layouts
 
-        check_outputs(json_path)
         write_json(json_path, report_layouts(blocks or (), margins))
-        return
-    if layout is not None:
-        if picture:
-            raise InvalidInput("--layout places no cells, so it cannot draw a --picture")
-        print(*layouts(blocks or BLOCKS, layout), sep="\n")
-        return
-    check_outputs(json_path, picture)
-    write_json(json_path, report(blocks or BLOCKS, picture, proves=proof, glitches=glitches))
+    else:
+        from tmesh_lab.experiments.cell_counts import BLOCKS, report_cells
+
+        write_json(json_path, report_cells(blocks or BLOCKS, proves=proof))

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.core.numeric import IntArray
-from tmesh_hw.asic.flow.delay_simulator import DelaySimulator, list_bits
+from tmesh_hw.asic.flow.delay_simulator import DelaySimulator
 from tmesh_hw.asic.flow.traffic import Traffic
 from tmesh_hw.asic.netlist import Netlist
 from tmesh_hw.export import TOP
@@ -46,7 +46,7 @@ class LayoutBench:
         self._cycle = _SETTLING_CYCLES
         self._half_cycle = 2 * _SETTLING_CYCLES
         self._ports = {
-            port: [simulator.find_net(bit) for bit in list_bits(netlist, port)]
+            port: [simulator.find_net(bit) for bit in netlist.list_bits(port)]
             for port in netlist.ports
         }
 

@@ -6,7 +6,7 @@ it. Setup times, positive hold times and the wires to output ports are left to t
 """
 
 import heapq
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -14,13 +14,10 @@ import numpy as np
 from tmesh.core.numeric import IntArray
 from tmesh.support.compiled import compiled
 from tmesh.support.errors import SimulationError
+from tmesh_hw.asic.cell_models import CLOCK_GATE, LOGIC, OUTSIDE, REGISTER, list_drivers
 from tmesh_hw.asic.flow.readers import Delays
 from tmesh_hw.asic.library import CellType
-from tmesh_hw.asic.netlist import Netlist, StandardCell
-from tmesh_hw.asic.simulator import tabulate
-
-#: The kinds of drivers. The clock is input 0 of a register and of a clock gate.
-_LOGIC, _REGISTER, _CLOCK_GATE, _PORT = range(4)
+from tmesh_hw.asic.netlist import Netlist
 
 #: The columns of a net: its driver's kind and truth table, the bits at that driver's inputs, the
 #: bit in a clock gate's latch, the net's value, the time at which it will toggle, its toggles so
@@ -48,18 +45,18 @@ class DelaySimulator:
         self._copies = netlist.copies
         drivers, loads = [], []
         for name, cell in netlist.cells.items():
-            for output, kind, inputs, table in _list_outputs(cell, library):
+            for output, kind, inputs, table in list_drivers(cell, library):
                 target = self.find_net(cell.pins[output])
                 drivers.append((target, kind, table))
                 for number, pin in enumerate(inputs):
-                    times = _find_delays(delays, name, pin, output, kind == _LOGIC or not number)
+                    times = _find_delays(delays, name, pin, output, kind == LOGIC or not number)
                     loads.append((self.find_net(cell.pins[pin]), target, number, *times))
         for port in netlist.ports:
-            for bit in list_bits(netlist, port):
+            for bit in netlist.list_bits(port):
                 self.find_net(bit)
 
         self._state = np.zeros((len(self.nets), _HIGH + 1), np.int64)
-        self._state[:, _KIND] = _PORT
+        self._state[:, _KIND] = OUTSIDE
         self._state[:, _DUE] = -1
         targets, kinds, tables = np.array(drivers, np.uint64).T
         self._state[targets, _KIND] = kinds
@@ -71,7 +68,7 @@ class DelaySimulator:
 
         # All nets start low. Logic that gives a one for zeros toggles at once.
         random_bits = np.random.default_rng(0).integers(2, size=len(self.nets))
-        is_register = self._state[:, _KIND] == _REGISTER
+        is_register = self._state[:, _KIND] == REGISTER
         self._toggle(np.flatnonzero(np.where(is_register, random_bits, self._state[:, _TABLE] & 1)))
 
     def find_net(self, name: str) -> int:
@@ -102,30 +99,6 @@ class DelaySimulator:
         return np.column_stack([self._state[:, _TOGGLES], high])
 
 
-def list_bits(netlist: Netlist, port: str) -> list[str]:
-    """Return the names of a port's bits, the lowest first. A missing port has none."""
-    _, width = netlist.ports.get(port, ("", 0))
-    return [port] if width == 1 else [f"{port}[{bit}]" for bit in range(width)]
-
-
-def _list_outputs(
-    cell: StandardCell, library: Mapping[str, CellType]
-) -> Iterator[tuple[str, int, tuple[str, ...], int]]:
-    """Yield each connected output of `cell`, its kind of driver, its inputs and its truth table."""
-    if not cell.pins:  # taps and fillers, which a Liberty file may lack
-        return
-    pins = library[cell.kind].pins
-    for output in (pin for pin in cell.pins if pins[pin].output):
-        if output == "GCLK":
-            yield output, _CLOCK_GATE, ("CLK", "ENA" if "ENA" in pins else "GATE"), 0
-        elif cell.is_clocked:  # any asynchronous input is tied off
-            yield output, _REGISTER, ("CLK", "D"), 0b0011 if output.endswith("N") else 0b1100
-        else:
-            inputs = tuple(pin for pin in pins if not pins[pin].output)
-            rows = tabulate(pins[output].function, inputs)[: 1 << len(inputs)]
-            yield output, _LOGIC, inputs, sum(bit << row for row, bit in enumerate(rows))
-
-
 def _find_delays(
     delays: Delays, cell: str, pin: str, output: str, has_arc: bool
 ) -> tuple[int, int, int]:
@@ -154,9 +127,9 @@ def _run_events(pending: Any, end: int, state: Any, starts: Any, loads: Any) -> 
         state[net, _INPUTS] ^= 1 << pin
         inputs = state[net, _INPUTS]
         wanted = state[net, _TABLE] >> inputs & 1
-        if state[net, _KIND] == _REGISTER and (pin or not inputs & 1):
+        if state[net, _KIND] == REGISTER and (pin or not inputs & 1):
             return
-        if state[net, _KIND] == _CLOCK_GATE:
+        if state[net, _KIND] == CLOCK_GATE:
             if not inputs & 1:
                 state[net, _LATCH] = inputs >> 1
             wanted = inputs & state[net, _LATCH]

@@ -203,7 +203,7 @@ class _Flow:
             write_text(self._folder / "synthesised.v", verilog)
             write_text(self._folder / "synthesis.json", json.dumps(figures))
 
-        code = _read_code("synthesis", "../mapping", "../netlist", "../../vendor/clock_gates")
+        code = _read_code("synthesis", "../mapping", "../netlist", "../clock_gates")
         settings = self._job.name, self._process.slow_cells, library_digest, version("pyosys")
         inputs = repr(settings) + code + rtlil
         self._stages.run("synthesis", inputs, ["synthesised.v", "synthesis.json"], work)
@@ -284,7 +284,8 @@ class _Flow:
 
     def _simulate(self, wires: str) -> None:
         traffic = draw_traffic(self._packets)
-        inputs = repr(traffic) + _read_code("simulation", "bench", "delay_simulator", "readers")
+        code = _read_code("simulation", "bench", "delay_simulator", "readers", "../cell_models")
+        inputs = repr(traffic) + code
         work = functools.partial(simulate_layout, self._job, traffic, self._folder)
         self._stages.run("simulation", inputs, ["simulation.json", "activity.saif"], work)
         (cycles,) = read_figures(self._folder / "simulation.json", "cycles")

@@ -1,39 +1,48 @@
-"""The netlist from which a layout starts: the exported block, mapped to cells for speed."""
+"""The netlist from which a layout starts: a design that is mapped to standard cells."""
 
 import re
 
 from tmesh_hw import yosys
+from tmesh_hw.asic.clock_gates import insert_gates
 from tmesh_hw.asic.flow.processes import Process
-from tmesh_hw.asic.mapping import map_to_library
+from tmesh_hw.asic.mapping import READ_MACROS, map_to_library
 from tmesh_hw.asic.netlist import Netlist, parse_json
-from tmesh_hw.export import AxiStreamTop, Packets, convert
+from tmesh_hw.export import TOP, AxiStreamTop, Packets, convert
 from tmesh_hw.vendor import StandardCells
-from tmesh_hw.vendor.clock_gates import insert_gates
+
+#: The Yosys commands that write the selected module.
+WRITE_RTLIL, WRITE_JSON = "write_rtlil -readable -selected {out}", "write_json -selected {out}"
 
 #: Yosys commands that leave generic gates, and registers with or without an enable. Its own
 #: `synth` takes seven times as long, for optimisations that ABC does anyway.
 GENERIC_PASSES = (
+    READ_MACROS,
     "proc -noopt; flatten -noscopeinfo",
     # Cells have no initial values. The copies of registers that suit an FPGA may merge.
     "setattr -unset keep -unset init w:*; opt_clean -purge",
     # ASAP7 has no asynchronous register, so the reset's becomes a plain one, ORed with the port.
     "async2sync",
     "opt_expr; opt_dff; opt_merge; wreduce; opt_clean -purge",
-    "booth; alumacc; memory -nordff; opt_dff",
+    "booth; alumacc; memory -nordff; opt_clean; opt_dff",
+    # A read beyond a memory's end gives zeros, as the proof of equivalence assumes.
+    "setundef -undriven -zero",
     "setattr -unset keep -unset init w:* c:*",
     "techmap -map +/choices/sklansky.v -map +/techmap.v",
     "opt_expr -mux_bool -undriven -fine; opt_merge; opt_dff; opt_clean",
     "dfflegalize -cell $_DFF_P_ x -cell $_DFFE_PP_ x",
     "opt_merge; opt_clean -purge",
-    "write_rtlil -readable {out}",
+    f"select {TOP}; {WRITE_RTLIL}",
 )
 
 #: ABC: map for the least delay, limit each net to ten loads, and size the cells. Restructuring by
 #: `&dch` would turn some prefix adders back into chains.
 MAPPING_SCRIPT = "+strash;&get,-n;&nf;&put;topo;buffer,-p,-N,10;upsize;dnsize"
 
-#: The fewest registers behind a clock gate. Each gate is a branch that the clock tree must balance.
-FEWEST_GATED = 16
+#: The same for a design whose clock is far below the cells' limit: it gives up speed for area.
+AREA_SCRIPT = "+strash;&get,-n;&dch;&nf,-R,15;&put;topo;buffer,-p,-N,16;upsize;dnsize"
+
+#: The cells that only delay, which no mapping should choose.
+_DELAY_CELLS = ("sg13g2_dly*",)
 
 #: The parts of a block that a picture tells apart. Each register's name starts with one of them.
 UNITS = "kronecker", "mac", "partial_trace", "normalise", "queues", "other", "operator"
@@ -47,15 +56,22 @@ def describe_export(packets: Packets) -> str:
     return convert(top, StandardCells(), ports=top.ports)
 
 
-def synthesise_export(rtlil: str, process: Process) -> Netlist:
-    """Map the result of `describe_export` to the cells of `process`, with gated clocks."""
+def map_design(rtlil: str, process: Process, write: str, *, saves_area: bool = False) -> str:
+    """Map a design to the cells of `process`, with gated clocks. Return the output of `write`."""
     generic = re.sub(r" *attribute .*\n", "", yosys.run(rtlil, *GENERIC_PASSES))
-    gated = insert_gates(generic, compares=False, fewest=FEWEST_GATED)
+    script = AREA_SCRIPT if saves_area else MAPPING_SCRIPT
+    unused = _DELAY_CELLS if saves_area else process.slow_cells
     library = process.find_liberty()
-    mapped = map_to_library(
-        gated, process.cells, library, MAPPING_SCRIPT, "write_json {out}", unused=process.slow_cells
+    return map_to_library(
+        insert_gates(generic), process.cells, library, script, write, unused=unused
     )
-    netlist = parse_json(mapped).buffer_copies(*process.cells.buffer)
+
+
+def synthesise_export(rtlil: str, process: Process) -> Netlist:
+    """Map the result of `describe_export` to cells, and name each register after its unit."""
+    netlist = parse_json(map_design(rtlil, process, WRITE_JSON)).buffer_copies(
+        *process.cells.buffer
+    )
     cells = {
         f"{_name_unit(cell.path)}_{name}" if cell.is_clocked else name: cell
         for name, cell in netlist.cells.items()

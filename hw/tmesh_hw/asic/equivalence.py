@@ -7,8 +7,8 @@ from pathlib import Path
 
 from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw import yosys
+from tmesh_hw.asic.flow.processes import SG13G2
 from tmesh_hw.export import TOP
-from tmesh_hw.vendor.sg13g2 import liberty
 
 #: Processor seconds after which ABC is stopped.
 PATIENCE = 1200
@@ -31,10 +31,10 @@ _SOURCE = (
     "proc",
     "flatten",
     "memory_map",
-    "setundef -undriven -undef",  # words beyond a memory's end, which would become inputs
+    "setundef -undriven -zero",  # words beyond a memory's end, which would become inputs
     "setattr -unset init w:*",
     "opt_clean",
-    "opt -mux_undef -nodffe -nosdff",
+    "opt -nodffe -nosdff",
     "techmap",
     "opt -fast -nodffe -nosdff",  # constants that pass several registers and multiplexers
 )
@@ -55,13 +55,12 @@ _WRITE = "rename -hide w:* x:* %d; write_aiger -symbols {}"
 _PROOF = "&get; &scl; &scorr -c -C 100000; &put; dprove"
 
 
-def proven(source: str, cells: str) -> int | None:
+def prove_equivalence(source: str, cells: str) -> int | None:
     """Prove that the standard-cell netlist `cells` behaves like `source`; both are RTLIL text.
 
     ABC proves sequential equivalence: all outputs agree at all times and for all inputs. Registers
-    start at zero, but a register with a constant input is replaced by that constant. A read beyond
-    the end of a memory gives whichever of its words Yosys picks, as in synthesis. Other undefined
-    bits of the source count as zeros.
+    start at zero, but a register with a constant input is replaced by that constant. Undefined bits
+    of the source count as zeros, as does a read beyond the end of a memory.
 
     Returns the netlist's size, as register bits plus output bits, or None if ABC finds no proof.
     Raises `SimulationError` if an output differs.
@@ -72,7 +71,9 @@ def proven(source: str, cells: str) -> int | None:
         Path(folder, "clocks.v").write_text(_CLOCKS, encoding="utf-8")
         defined = (*_SOURCE, *_GATES, "setundef -zero")
         yosys.run(source, *defined, _WRITE.format(before), "tee -q -o {out} stat")
-        models = (f"read_liberty -ignore_miss_func {liberty()}", "proc", f"read_rtlil {mapped}")
+        library = Path(folder, "cells.lib")  # Yosys would split a path at its spaces
+        library.symlink_to(SG13G2.find_liberty())
+        models = (f"read_liberty -ignore_miss_func {library}", "proc", f"read_rtlil {mapped}")
         flat = (
             f"techmap -map {folder}/clocks.v",
             f"hierarchy -top {TOP}",

@@ -1,1 +1,0 @@
-"""`tmesh measure asic`: estimates of area, clock and energy, from placed standard cells."""

@@ -1,0 +1,116 @@
+"""The chip runs the protocol: as its engine, behind a serial line, and as standard cells."""
+
+import dataclasses
+
+import numpy as np
+import pytest
+
+import tmesh
+from tests.sw.simulation.swarm.test_ledger_runs import SHORT
+from tests.waiting import PATIENCE
+from tmesh.core.config import CHIP_ENGINE, CONFIGS
+from tmesh.core.devices import attach_core
+from tmesh.core.devices.gates import GateConnection
+from tmesh.core.devices.self_test import draw_points, list_checks
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.packets import Status
+from tmesh.core.isa.requests import Request
+from tmesh.core.tensor.commands import build_argument
+from tmesh.simulation.swarm import Scenario
+from tmesh.support.errors import EngineError
+from tmesh_hw.asic.chip.synthesis import synthesise_chip
+from tmesh_hw.asic.chip.top import RESET_CYCLES, list_divisors
+from tmesh_hw.asic.netlist import StandardCell
+from tmesh_sim.board import SimulatedBoard
+
+CONFIG = CONFIGS[CHIP_ENGINE]
+TRANSACTION = Scenario.find("transaction")
+
+pytestmark = pytest.mark.slow
+
+
+def assert_transaction_equals_model(core):
+    result, expected = tmesh.run(TRANSACTION, core), tmesh.run(TRANSACTION.varied(device="model"))
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
+    assert all(result.operations.values())
+    assert not any(result.host_operations.values())
+
+
+def test_the_engine_decides_a_transaction_and_keeps_a_ledger_without_the_host():
+    with tmesh.open_core("verilator", CHIP_ENGINE) as core:
+        assert [check.name for check in list_checks(CONFIG) if not check.run(core).is_right] == []
+        assert_transaction_equals_model(core)
+        ledger = tmesh.run(SHORT, core)
+    assert ledger.history.digest == tmesh.run(SHORT).history.digest
+    assert ledger.cycles > 0
+    assert not any(ledger.host_operations.values())
+
+
+def test_a_packet_of_too_many_records_is_refused():
+    with tmesh.open_core("verilator", CHIP_ENGINE) as core:
+        request = Request(Command.GET_STATES, np.array([build_argument(17)]))
+        with pytest.raises(EngineError, match=Status.BAD_ADDRESS.name):
+            core.connection.client.send_requests([request])
+
+
+@pytest.mark.long
+def test_the_host_recognises_it_on_a_serial_line():
+    with (
+        SimulatedBoard(CHIP_ENGINE) as board,
+        tmesh.open_core(board.device, timeout=PATIENCE) as core,
+    ):
+        assert core.config == CONFIG
+        assert_transaction_equals_model(core)
+
+
+def run_each_block(core):
+    """Return the bits of a sweep, a hyperedge and a spectrum."""
+    rng = np.random.default_rng(0)
+    u = np.linalg.qr(rng.normal(size=(4, 4, 2)) @ [1, 1j]).Q
+    states = core.evolve_pairs(u, tmesh.density(draw_points(rng, 3)), [[0, 1], [1, 2]])
+    states = core.evolve_hyperedges([(u, (0, 1)), (u, (1, 2))], states, [[0, 1, 2]])
+    return [*np.ravel(states), *core.entropy(states[:1])]
+
+
+def test_the_gates_work_from_random_bits_and_a_wrong_cell_shows(pdk):
+    """One test has all runs, so that only one worker waits for the synthesis."""
+    expected = run_each_block(tmesh.open_core("model"))
+    with tmesh.open_core("netlist:sg13g2", CHIP_ENGINE) as core:
+        assert core.config == CONFIG
+        assert run_each_block(core) == expected
+        assert core.connection.chip.read("linked")
+
+    netlist = synthesise_chip(CONFIG)
+    with attach_core(GateConnection(CONFIG, netlist, seed=1)) as core:
+        assert run_each_block(core) == expected
+
+    registers = (name for name, cell in netlist.cells.items() if "pipeline.mac" in cell.path)
+    stuck = {
+        name: StandardCell("sg13g2_tiehi", {"L_HI": netlist.cells[name].pins["Q"]})
+        for name in list(registers)[::100]
+    }
+    broken = dataclasses.replace(netlist, cells={**netlist.cells, **stuck})
+    with attach_core(GateConnection(CONFIG, broken)) as core:
+        assert not list_checks(CONFIG)[0].run(core, 1).is_right
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("baud", range(4))
+def test_the_pins_select_the_rate_of_the_line_and_a_reset_silences_it(baud, pdk):
+    connection = GateConnection(CONFIG, seed=2 + baud, baud=baud)
+    assert connection.config == CONFIG
+    chip = connection.chip
+    chip.drive("reset_n", 0)
+    assert chip.run("rx", np.ones(RESET_CYCLES), "tx")[-1]
+    assert not chip.read("linked")
+
+
+def test_each_rate_of_the_data_sheet_is_within_two_percent():
+    rates = CONFIG.clock_hz / np.array(list_divisors(CONFIG))
+    np.testing.assert_allclose(rates, [3_000_000, 1_000_000, 115_200, 12_500_000], rtol=0.02)
+
+
+@pytest.mark.long
+def test_the_gates_decide_a_transaction(pdk):
+    with tmesh.open_core("netlist:sg13g2", CHIP_ENGINE) as core:
+        assert_transaction_equals_model(core)
