@@ -94,7 +94,8 @@ class _Circuit(NamedTuple):
 class GateSimulator:
     """Runs a `netlist` of the cells `library` on its port `clock`.
 
-    Registers and SRAMs start with random bits from `seed`, and all inputs start low.
+    Registers and SRAMs start with random bits from `seed`, and all inputs start low. A register's
+    asynchronous reset counts as tied off. Raises `SimulationError` for an input without a driver.
     """
 
     def __init__(
@@ -153,9 +154,15 @@ def _read_graph(netlist: Netlist, library: Mapping[str, CellType]) -> _Graph:
                 logic[cell.pins[output]] = _Node(kind, sources, table)
     clocked |= {f"$bank{n}": _Node(_BANK, (clock,), n) for n, clock in enumerate(banks)}
 
+    inputs = [port for port, (direction, _) in netlist.ports.items() if direction == "input"]
+    stored = [q for bank in banks.values() for _, q in bank]
+    stored += [net for port in ports for net in port[_DOUT:]]
+    outside = [_LOW, *stored, *itertools.chain(*map(netlist.list_bits, inputs))]
+    nodes = dict.fromkeys(outside, _Node(OUTSIDE))
     nets = {net for cell in netlist.cells.values() for net in cell.pins.values()}
-    nets.update(*map(netlist.list_bits, netlist.ports), [_LOW, _OPEN])
-    nodes = dict.fromkeys(sorted(nets - logic.keys()), _Node(OUTSIDE))
+    nets.update(*map(netlist.list_bits, netlist.ports))
+    if floating := nets - nodes.keys() - logic.keys():
+        raise SimulationError(f"the netlist's net {min(floating)} has no driver")
     sorter = graphlib.TopologicalSorter({net: node.inputs for net, node in logic.items()})
     try:
         nodes |= {net: logic[net] for net in sorter.static_order() if net in logic}
@@ -286,19 +293,19 @@ def _clock_bank(circuit: Any, bank: Any, due: Any, count: int) -> int:
 
 @subroutine
 def _clock_sram(circuit: Any, port: Any, due: Any, count: int) -> int:
-    """Clock a `port`. A read of the word that the other port writes gives the opposite bits."""
+    """Clock a `port`. If both ports use one word and either writes, both get the wrong bits."""
     values, pins, other = circuit.values, circuit.ports[port], circuit.ports[port ^ 1]
     if not values[pins[_MEN]]:
         return count
     row = 0
-    collides = bool(values[other[_MEN]] and values[other[_WEN]])
+    collides = bool(values[other[_MEN]] and (values[pins[_WEN]] or values[other[_WEN]]))
     for bit in range(_ADDRESS_BITS):
         row |= (1 << bit) if values[pins[_ADDR + bit]] else 0
         collides &= values[pins[_ADDR + bit]] == values[other[_ADDR + bit]]
     word = circuit.words[port // 2, row]
     for bit in range(_WORD_BITS):
         if values[pins[_WEN]] and values[pins[_BM + bit]]:
-            word[bit] = values[pins[_DIN + bit]]
+            word[bit] = values[pins[_DIN + bit]] != collides
         if values[pins[_REN]] and (word[bit] != values[pins[_DOUT + bit]]) != collides:
             due[count] = pins[_DOUT + bit]
             count += 1

@@ -78,7 +78,13 @@ def test_the_gates_work_from_random_bits_and_a_wrong_cell_shows(pdk):
     with tmesh.open_core("netlist:sg13g2", CHIP_ENGINE) as core:
         assert core.config == CONFIG
         assert run_each_block(core) == expected
-        assert core.connection.chip.read("linked")
+        chip = core.connection.chip
+        assert chip.read("linked")
+        chip.drive("reset_n", 0)
+        assert chip.run("rx", np.ones(RESET_CYCLES), "tx")[-1]
+        chip.drive("reset_n", 1)
+        chip.run("rx", np.ones(2000), "tx")
+        assert not chip.read("linked")
 
     netlist = synthesise_chip(CONFIG)
     with attach_core(GateConnection(CONFIG, netlist, seed=1)) as core:
@@ -96,13 +102,8 @@ def test_the_gates_work_from_random_bits_and_a_wrong_cell_shows(pdk):
 
 @pytest.mark.long
 @pytest.mark.parametrize("baud", range(4))
-def test_the_pins_select_the_rate_of_the_line_and_a_reset_silences_it(baud, pdk):
-    connection = GateConnection(CONFIG, seed=2 + baud, baud=baud)
-    assert connection.config == CONFIG
-    chip = connection.chip
-    chip.drive("reset_n", 0)
-    assert chip.run("rx", np.ones(RESET_CYCLES), "tx")[-1]
-    assert not chip.read("linked")
+def test_the_pins_select_the_rate_of_the_line(baud, pdk):
+    assert GateConnection(CONFIG, seed=2 + baud, baud=baud).config == CONFIG
 
 
 def test_each_rate_of_the_data_sheet_is_within_two_percent():

@@ -18,7 +18,7 @@ def asic(
         ),
     ] = None,
     proof: Annotated[
-        bool, typer.Option(help="Prove each netlist equal to its source, for up to 20 minutes.")
+        bool, typer.Option(help="Prove each block equal to its source, for up to 20 minutes.")
     ] = True,
     json_path: JsonPath = Path("build/asic.json"),
     routed: Annotated[

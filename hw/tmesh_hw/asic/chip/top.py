@@ -11,6 +11,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.frames import BAUD
 from tmesh_hw.boards.leds import StatusLights
 from tmesh_hw.link import SerialEngine
+from tmesh_hw.link.uart import FEWEST
 
 #: The rates of the serial line at the configuration's clock, for each value of the pins `baud`.
 #: The first is the host's default. The last suits a microcontroller, or a simulation.
@@ -19,13 +20,16 @@ RATES = BAUD, 1_000_000, 115_200, 12_500_000
 #: The words of each of the link's two queues, which fill an SRAM of 256 rows.
 LINK_DEPTH = 256
 
+#: The value of `baud` with the fastest rate.
+FASTEST = RATES.index(max(RATES))
+
 #: The cycles for which `reset_n` must be low.
 RESET_CYCLES = 16
 
 
 def list_divisors(config: CoreConfig) -> list[int]:
-    """List the clock cycles of a bit, for each of the `RATES`. A UART needs at least 4."""
-    return [max(4, round(config.clock_hz / rate)) for rate in RATES]
+    """List the clock cycles of a bit, for each of the `RATES`."""
+    return [max(FEWEST, round(config.clock_hz / rate)) for rate in RATES]
 
 
 class ChipTop(wiring.Component):
@@ -42,7 +46,7 @@ class ChipTop(wiring.Component):
     reset_n: resets the chip if it is low for `RESET_CYCLES`
     baud: selects one of the `RATES` during the reset
     rx, tx: the serial line, from and to the host
-    heartbeat, traffic: see `StatusLights`. linked: the chip has sent a byte since its reset.
+    heartbeat, traffic: see `StatusLights`. linked: a host has connected since the reset.
     """
 
     def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:
@@ -68,8 +72,10 @@ class ChipTop(wiring.Component):
 
         divisors = list_divisors(self.config)
         divisor = Signal(range(max(divisors) + 1), reset_less=True)
+        baud = Signal.like(self.baud)
+        m.submodules.baud = FFSynchronizer(self.baud, baud)  # as late as the reset
         with m.If(domain.rst):
-            m.d.sync += divisor.eq(Array(divisors)[self.baud])
+            m.d.sync += divisor.eq(Array(divisors)[baud])
         m.submodules.engine = engine = SerialEngine(
             config=self.config, divisor=divisor, depth=LINK_DEPTH, digest=self.digest
         )
@@ -77,6 +83,6 @@ class ChipTop(wiring.Component):
 
         m.submodules.lights = lights = StatusLights(hertz=self.config.clock_hz)
         m.submodules.receiving = FFSynchronizer(~self.rx, lights.receiving)
-        m.d.sync += self.linked.eq(self.linked | ~engine.tx)
+        m.d.sync += self.linked.eq(self.linked | engine.connects)
         m.d.comb += [self.heartbeat.eq(lights.heartbeat), self.traffic.eq(lights.traffic)]
         return m

@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.quads import pack_hermitian
-from tmesh_hw.asic.operands import draw_states, draw_unitaries, workload
+from tmesh_hw.asic.operands import draw_operands, draw_states, draw_unitaries
 from tmesh_hw.blocks import ComplexMultiply
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_hw.export.packets import Number
@@ -90,7 +90,7 @@ def _draw_typical(packets: Packets, rng: np.random.Generator, count: int) -> Int
     if isinstance(block, WordSolver):
         limit = (1 << block.form.f) // block.form.n
         return rng.integers(-limit, limit, (count, block.form.n**2))
-    return _wrap(workload(block, count).rows, packets.numbers["i"])
+    return _wrap(draw_operands(block, count), packets.numbers["i"])
 
 
 def _has_golden_model(block: Any) -> bool:

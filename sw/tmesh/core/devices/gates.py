@@ -26,10 +26,14 @@ class GateConnection(LinkConnection):
     name = "netlist"
 
     def __init__(
-        self, config: CoreConfig, netlist: "Netlist | None" = None, seed: int = 0, baud: int = 3
+        self,
+        config: CoreConfig,
+        netlist: "Netlist | None" = None,
+        seed: int = 0,
+        baud: int | None = None,
     ) -> None:
         from tmesh_hw.asic.chip.synthesis import synthesise_chip
-        from tmesh_hw.asic.chip.top import list_divisors
+        from tmesh_hw.asic.chip.top import FASTEST, list_divisors
         from tmesh_hw.asic.flow.processes import SG13G2
         from tmesh_hw.asic.library import read_cells
         from tmesh_hw.asic.simulator import GateSimulator
@@ -37,6 +41,7 @@ class GateConnection(LinkConnection):
 
         library = read_cells(SG13G2.find_liberty())
         self.chip = GateSimulator(netlist or synthesise_chip(config), library, "clk", seed)
+        baud = FASTEST if baud is None else baud
         divisors = list_divisors(config)
         bridge = GateBridge(self.chip, baud, divisors[baud])
         cycles = max(_MIN_TIMEOUT, find_longest_silence(config) // LONGEST_COMMAND)

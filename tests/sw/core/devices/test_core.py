@@ -64,13 +64,11 @@ def test_a_spectrum_that_no_engine_solves_is_refused_by_the_chip(name, size, chi
 
 
 @pytest.mark.parametrize(("states", "operators"), [(2049, 1), (2, 257)])
-def test_a_call_beyond_the_memory_raises_and_leaves_the_core_usable(states, operators, chip):
-    gates = unitary_group.rvs(4, size=operators, random_state=2)
-    with pytest.raises(
-        NotSupported, match=r"needs (2,049 states|257 operators), and .* room for 2"
-    ):
-        chip.evolve_pairs(gates, [A] * states, [(0, 1)] * operators)
-    np.testing.assert_allclose(chip.evolve_pairs(U, [A, B], [(0, 1)]), HALVES, atol=3e-4)
+def test_a_call_beyond_the_memory_runs_in_pages(states, operators, chip):
+    gates = np.array([U, *np.exp(1j * np.arange(1, operators))[:, None, None] * np.eye(4)])
+    pairs = [(0, states - 1)] * operators
+    evolved = chip.evolve_pairs(gates, [A] * (states - 1) + [B], pairs)
+    np.testing.assert_allclose(evolved[[0, -1]], HALVES, atol=3e-3)
 
 
 def test_a_hyperedge_of_no_weight_is_bad_input_and_no_lack_of_room(chip):

@@ -25,22 +25,24 @@ class Page(NamedTuple):
     repeats: int
 
 
-def repeat_pages(groups: IntArray, repeats: int, states: int, most: int) -> Iterator[Page]:
+def repeat_pages(
+    groups: IntArray, repeats: int, max_states: int, max_groups: int
+) -> Iterator[Page]:
     """Yield the pages that step along `groups` (m, k), `repeats` times over.
 
-    A page names at most so many `states`, and has at most `most` groups.
+    A page names at most `max_states` states, and has at most `max_groups` groups.
     """
-    cuts = list(_cut_rows(groups, states, most))
+    cuts = list(_cut_rows(groups, max_states, max_groups))
     passes, repeats = (1, repeats) if len(cuts) == 1 else (repeats, 1)
     pages = [Page(rows, *np.unique(groups[rows], return_inverse=True), repeats) for rows in cuts]
     return itertools.chain.from_iterable(itertools.repeat(pages, passes))
 
 
-def _cut_rows(groups: IntArray, states: int, most: int) -> Iterator[slice]:
+def _cut_rows(groups: IntArray, max_states: int, max_groups: int) -> Iterator[slice]:
     start, members = 0, set[int]()
     for row, group in enumerate(groups.tolist()):
         members.update(group)
-        if len(members) > states or row - start == most:
+        if len(members) > max_states or row - start == max_groups:
             yield slice(start, row)
             start, members = row, set(group)
     yield slice(start, len(groups))

@@ -48,15 +48,15 @@ def run_pairs(
     holds_operators = len(quads) <= config.tensor_operators * tensor.OPERATOR_QUADS
     if holds_operators and len(states) <= config.tensor_states:
         return _sweep(chip, states, quads, _plan_links(links, repeats, config.tensor_links))
-    most = len(pairs) if holds_operators else config.tensor_operators
+    max_pairs = len(pairs) if holds_operators else config.tensor_operators
     states, saturated, vanished = states.copy(), 0, 0
-    for page in repeat_pages(pairs, repeats, config.tensor_states, most):
+    for page in repeat_pages(pairs, repeats, config.tensor_states, max_pairs):
         used = operators[page.rows] if len(operators) > 1 else operators
-        states[page.members], clipped, lost = run_pairs(
+        states[page.members], newly_saturated, newly_vanished = run_pairs(
             chip, used, states[page.members], page.groups, page.repeats
         )
-        saturated += clipped
-        vanished += lost
+        saturated += newly_saturated
+        vanished += newly_vanished
     return states, saturated, vanished
 
 
