@@ -276,8 +276,12 @@ def test_a_chips_refusal_does_not_wait_for_an_endless_shadow():
     with tmesh.open_core("verilator") as chip:
         with pytest.raises(InvalidInput, match="u must have a spectral norm"):
             chip.evolve_pairs(2 * SWAP, SPINS, [(0, 1)], 10**15)
-        with pytest.raises(tmesh.NotSupported, match="room"):
-            chip.evolve_pairs(SWAP, SPINS * 5000, [(0, 1)], 10**15)
+        refusal = tmesh.NotSupported("the engine refuses")
+        with (
+            mock.patch.object(chip._unit, "run_pairs", side_effect=refusal),
+            pytest.raises(tmesh.NotSupported, match="refuses"),
+        ):
+            chip.evolve_pairs(SWAP, SPINS, [(0, 1)], 10**15)
 
 
 @pytest.mark.parametrize("tolerance", [0, -1, np.nan, np.inf, "0.01", True, [0.1, 0.2]])

@@ -217,16 +217,14 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
 
 
 @pytest.mark.parametrize(
-    ("states", "operators", "count", "fits"),
-    [(16, 4, 4, True), (17, 1, 8, False), (16, 5, 5, False)]
-    + [(16, 1, links, True) for links in (8, 9, 16, 200)],
+    ("states", "operators", "count"),
+    [(16, 4, 4), (17, 1, 8), (16, 5, 5)] + [(16, 1, links) for links in (8, 9, 16, 200)],
 )
-def test_only_too_many_states_or_operators_are_refused(tiny, states, operators, count, fits):
+def test_a_sweep_keeps_its_bits_at_the_limit_of_each_memory(tiny, states, operators, count):
     rng = np.random.default_rng(3)
     pairs = np.vstack([draw_pairs(rng, count - 1, states), [0, states - 1]])
     work = draw_unitaries(rng, operators), draw_states(rng, states), pairs, 2
-    with expect_refusal(not fits):
-        assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
+    assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
 
 
 def test_more_operators_than_fit_pass_through_the_memory(tiny):
