@@ -44,7 +44,7 @@ sim: setup ## the cocotb benches of the core (5 min); ALL=1 adds further sizes a
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)",$(if $(filter-out 0,$(ALL))$(ARGS),,--core)) $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
-bitstream: fpga ## the bitstream of ulx3s-25f-tensor (7 min), or of another BOARD=ecpix5-tensor (1 h); see docs/boards.md
+bitstream: fpga ## the bitstream of ulx3s-25f-tensor (7 min), or of another BOARD=ecpix5-tensor (1 to 2 h); see docs/boards.md
 	PYTHONHASHSEED=0 $(TMESH) bitstream "$(or $(BOARD),ulx3s-25f-tensor)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
 # ARGS has further options.

@@ -154,10 +154,10 @@ def _read_graph(netlist: Netlist, library: Mapping[str, CellType]) -> _Graph:
                 logic[cell.pins[output]] = _Node(kind, sources, table)
     clocked |= {f"$bank{n}": _Node(_BANK, (clock,), n) for n, clock in enumerate(banks)}
 
-    inputs = [port for port, (direction, _) in netlist.ports.items() if direction == "input"]
+    pins = [port for port, (direction, _) in netlist.ports.items() if direction == "input"]
     stored = [q for bank in banks.values() for _, q in bank]
     stored += [net for port in ports for net in port[_DOUT:]]
-    outside = [_LOW, *stored, *itertools.chain(*map(netlist.list_bits, inputs))]
+    outside = [_LOW, *stored, *itertools.chain(*map(netlist.list_bits, pins))]
     nodes = dict.fromkeys(outside, _Node(OUTSIDE))
     nets = {net for cell in netlist.cells.values() for net in cell.pins.values()}
     nets.update(*map(netlist.list_bits, netlist.ports))
