@@ -54,7 +54,7 @@ def draw_sections(
     """
     flow, count = [], int(np.clip(n // 40, 2, config.tensor_operators))
     for section in range(4):
-        flow += [packet(config, Command.IDENTIFY, 0), *_fill_memories(config, rng)]
+        flow += [packet(config, Command.IDENTIFY, 0), *fill_memories(config, rng)]
         mixed = [*_draw_streamed(config, rng, count), *_draw_refused(config, rng)]
         mixed += [packet(config, Command.IDENTIFY, part) for part in range(PARTS + 1)]
         # The model has no clock for counter 0. The others stay zero.
@@ -100,7 +100,7 @@ def _read_states(config: CoreConfig, command: Command, count: int, options: int 
     return [packet(config, command, tensor.build_argument(n, options, at)) for n, at in sizes]
 
 
-def _fill_memories(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+def fill_memories(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
     """Store states, operators in one half of their memory, rotations in the other, and links."""
     half = config.tensor_operators // 2
     units = rng.normal(size=(half * tensor.OPERATOR_QUADS, 4))
