@@ -13,6 +13,7 @@ from typing import Any
 from pydantic.fields import FieldInfo
 
 from tmesh.consensus.genesis import SectionRules
+from tmesh.consensus.genesis.section_rules import FIXED_RULES
 from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
@@ -47,7 +48,7 @@ TABLES = {
 }
 
 #: These keys are only hashed into a swarm's id, so no page offers them.
-WITHOUT_EFFECT = {(SectionRules, name) for name in ("f", "arithmetic", "hashed_proposals")}
+WITHOUT_EFFECT = {(SectionRules, name) for name in FIXED_RULES}
 
 _README_TABLE = re.compile(r"^\| design \| target \| result \|\n(?:\|.*\n)+", re.MULTILINE)
 

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from tests.compat.beside.compare import build_environment, has_release, unpack_release
-from tests.compat.checks.nodes import move_to_free_ports
-from tests.compat.checks.records import enter_release
+from tests.records.checks.nodes import move_to_free_ports
+from tests.records.checks.records import enter_release
 from tests.waiting import PATIENCE
 from tmesh.node.handover.migration import migrate_folder
 from tmesh.node.home import Home

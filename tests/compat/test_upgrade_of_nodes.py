@@ -8,7 +8,7 @@ import pytest
 
 import tmesh
 from tests.compat.beside.compare import LAST_RELEASE, has_release
-from tests.compat.checks.releases import run_release
+from tests.compat.release_nodes import run_release
 from tests.ports import find_free_ports
 from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.genesis import SectionRules

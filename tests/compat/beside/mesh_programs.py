@@ -21,13 +21,10 @@ from tmesh.cli.main import main
 
 BackedFrames = dict[str, list[float]]
 
-#: Up to 0.13.0, a release computes the present method only if it is named.
-ARITHMETIC = 5
-
 
 def run_programs(mesh: SeededMesh) -> dict[str, BackedFrames]:
     """Run `fuse` and `find_frames`. Repeats reach `fuse` only in a file."""
-    result = tmesh.find_frames(mesh.pairs, mesh.rotations, arithmetic=ARITHMETIC)
+    result = tmesh.find_frames(mesh.pairs, mesh.rotations)
     agents = np.flatnonzero(result.granted & result.settled & (not result.ambiguous)).tolist()
     return {
         "fuse": call_command(mesh) if mesh.family == "repeated rows" else call_fuse(mesh),
@@ -43,7 +40,7 @@ def call_fuse(mesh: SeededMesh) -> BackedFrames:
     links: list[dict[int, Rotation]] = [{} for _ in range(len(mesh.truth))]
     for (i, j), rotation in zip(mesh.pairs.tolist(), mesh.rotations, strict=True):
         links[i][j] = rotation
-    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links], arithmetic=ARITHMETIC)
+    fused = tmesh.fuse([tmesh.Frames(own, one_sided=True) for own in links])
     # Like the other programs, this counts frames that only lack a check. Up to 0.14.0, their value
     # was backed.
     is_usable = fused.verdict.backed or getattr(fused.verdict, "unchecked", False)
@@ -55,7 +52,7 @@ def call_command(mesh: SeededMesh) -> BackedFrames:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         np.savetxt("links.g2o", np.c_[mesh.pairs, mesh.rotations.as_quat()], edge)
         with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
-            if main(["fuse", "links.g2o", f"--arithmetic={ARITHMETIC}", "--json", "out.json"]):
+            if main(["fuse", "links.g2o", "--json", "out.json"]):
                 return {}
         (result,) = json.loads(Path("out.json").read_bytes())["results"]
     frames = (result["settled"] and not result["ambiguous"] and result["value"]) or {}

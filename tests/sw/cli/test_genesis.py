@@ -75,30 +75,19 @@ def test_rules_change_only_the_named_keys():
     assert proposal["sections"] == defaults | {"witnesses": 3, "beat": 0.7}
 
 
-@pytest.mark.parametrize("arithmetic", [None, 1, 4, 5])
-@pytest.mark.parametrize("place", ["option", "rules"])
-def test_each_new_file_states_the_present_method(arithmetic, place, caplog):
-    option = f"--arithmetic {arithmetic}" if arithmetic and place == "option" else ""
-    rules = f"arithmetic = {arithmetic}\nf = 12" if arithmetic and place == "rules" else ""
+def test_each_new_file_states_the_present_method():
     store_swarm(arithmetic=2, f=12)
     for members in REPLACE, FOUR:
-        caplog.clear()
-        stated = run_genesis(f"{members} {option}", rules)["sections"]
+        stated = run_genesis(members)["sections"]
         assert (stated["arithmetic"], stated["f"], stated["hashed_proposals"]) == (5, 16, True)
-        assert len(caplog.messages) == (arithmetic in (1, 4))
 
 
 @pytest.mark.parametrize(
-    ("option", "rules", "words"),
-    [
-        ("--arithmetic 6", "", "arithmetic must be from 1 to 5, not 6"),
-        ("", "arithmetic = 6", "arithmetic must be from 1 to 5, not 6"),
-        ("", "kappa = 4", "rules.toml: kappa: "),
-    ],
+    "rule", ["arithmetic = 5", "f = 12", "hashed_proposals = true", "kappa = 4"]
 )
-def test_a_later_method_and_a_rule_of_rounds_are_refused(option, rules, words):
-    with pytest.raises(InvalidInput, match=words):
-        run_genesis(f"{FOUR} {option}", rules)
+def test_a_fixed_rule_and_a_rule_of_rounds_are_refused(rule):
+    with pytest.raises(InvalidInput, match=f"rules.toml: {rule.split()[0]}: "):
+        run_genesis(FOUR, rule)
 
 
 def test_a_change_of_rules_keeps_the_fault_bound():

@@ -66,9 +66,3 @@ def test_a_group_lists_all_its_commands(group, capsys):
     main([group, "--help"])
     listed = re.findall(r"(?m)^  ([\w-]+)  ", capsys.readouterr().out.partition("Commands:")[2])
     assert set(listed) == set(get_command(app).commands[group].commands)
-
-
-@pytest.mark.parametrize("command", ["run", "fuse", "testnet", "genesis"])
-def test_no_help_offers_a_choice_of_methods_or_ledgers(command, capsys):
-    assert main([command, "--help"]) == 0
-    assert not re.search("--arithmetic", capsys.readouterr().out)

@@ -86,17 +86,6 @@ def test_a_clock_that_does_not_tick_is_refused(value: Any) -> None:
         CoreConfig(clock_hz=value)
 
 
-def test_a_tensor_engine_of_arithmetic_4_is_the_same_circuit() -> None:
-    named = CONFIGS["ecpix5-tensor"]
-    assert dataclasses.replace(named, arithmetic=4) == named
-
-
-@pytest.mark.parametrize(("name", "arithmetic"), [("ecpix5-tensor", 2), ("ecpix5-map", 1)])
-def test_a_retired_arithmetic_is_refused(name: str, arithmetic: int) -> None:
-    with pytest.raises(ValueError, match=f"^arithmetic must be .*, not {arithmetic}"):
-        dataclasses.replace(CONFIGS[name], arithmetic=arithmetic)
-
-
 @pytest.mark.parametrize("name", ["ecpix5", "icebreaker", "narrow"])
 def test_a_retired_configuration_is_refused_by_name(name: str) -> None:
     with pytest.raises(ValueError, match=f"^config '{name}' is retired; use .*tensor"):

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.records.checks.nodes import run_nodes
 from tests.sw.node.swarms import decide_all, make_swarm, running, simulated, split
-from tests.test_released import run_nodes
 from tests.waiting import run_patiently
 from tmesh import Client, InvalidInput, Transaction
 from tmesh.cli import main

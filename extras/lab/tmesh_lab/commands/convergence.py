@@ -4,7 +4,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import Arithmetic, JsonPath, Seed, check_outputs, write_json
+from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support import checks
 
 
@@ -31,7 +31,6 @@ def convergence(
             "--sizes", help="Search each size of tensor-jacobi and parallel-jacobi instead."
         ),
     ] = False,
-    arithmetic: Arithmetic = None,
 ) -> None:
     """Search for matrices that the eigensolver is slow on."""
     from tmesh_lab.experiments import sized_convergence

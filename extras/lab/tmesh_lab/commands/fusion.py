@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tmesh.cli.options import Arithmetic, JsonPath, Seed, check_outputs, write_json
+from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -44,7 +44,6 @@ def fusion(
             help="Save time: scale lacks COLMAP and the mesh of a million agents.",
         ),
     ] = False,
-    arithmetic: Arithmetic = None,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 

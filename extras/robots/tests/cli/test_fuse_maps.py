@@ -116,7 +116,6 @@ def test_sightings_without_an_overlap_place_no_second_agent() -> None:
 @pytest.mark.parametrize(
     ("file", "options", "message"),
     [
-        ("headings", "--arithmetic 6", "arithmetic must be"),
         ("sightings", "--sensor meters=1", "--sensor takes each of metres,"),
         ("sightings", "--sensor metres=1 --sensor metres=2", "at most once"),
         ("sightings", "--sensor metres=-1", "metres must be from 0"),

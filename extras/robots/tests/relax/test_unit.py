@@ -190,7 +190,6 @@ def test_an_impossible_unit_is_refused() -> None:
         ({"relax_lanes": 0}, "relax_bodies must be 0 without relax_lanes, not 512"),
         ({"relax_bodies": 7}, "relax_bodies must be even, not 7"),
         ({"relax_rows": 1 << 16}, "relax_rows must be .* not 65536"),
-        ({"arithmetic": 2}, "arithmetic must be 3 without a tensor unit, not 2"),
     ],
 )
 def test_a_configuration_names_its_bad_field(changes, message) -> None:

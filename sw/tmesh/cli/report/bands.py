@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 from scipy.stats import binomtest, quantile_test
 
 from tmesh.simulation.payments.protocol import PAYMENT_METRICS
-from tmesh.simulation.studies.study import EMPTY_COLUMNS, METRICS, Study
+from tmesh.simulation.studies.study import METRICS, Study
 from tmesh.simulation.swarm.sections import QUESTION_METRICS, TRANSACTION_METRICS
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -93,6 +93,6 @@ def check_picture(study: Study, metric: str, path: Path) -> None:
     """
     check_suffix(path)
     _refuse_text(metric)
-    known = [name for name in METRICS if name not in EMPTY_COLUMNS] + study.list_question_columns()
+    known = [*METRICS, *study.list_question_columns()]
     if metric not in known:
         raise InvalidInput(f"metric: {metric!r} is none of {', '.join(known)}")

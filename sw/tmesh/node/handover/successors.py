@@ -7,10 +7,10 @@ from collections.abc import Mapping
 import cbor2
 
 from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.genesis.section_rules import ARITHMETIC
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import array, loaded, number, octets
-from tmesh.fusion.arithmetic import ARITHMETIC
 from tmesh.node.home import SUCCESSORS, Home, write_nested
 from tmesh.node.members import Swarm, check_sendable
 from tmesh.node.network.parts import LARGEST

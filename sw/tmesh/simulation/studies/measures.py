@@ -15,9 +15,7 @@ def play_messages(cell: Mapping[str, Any], seed: int) -> dict[str, Any]:
     of the core, whichever device the scenario names.
     """
     with open_cell(cell) as scenario:
-        # `Runs` warns of a retired arithmetic once for the whole campaign.
-        rules = {key: rule for key, rule in scenario.rules.items() if key != "arithmetic"}
-        result = run(scenario.varied(device="model", rules=rules), seed=seed)
+        result = run(scenario.varied(device="model"), seed=seed)
     return scenario.protocol.measure(result)
 
 

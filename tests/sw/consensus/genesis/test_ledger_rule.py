@@ -49,7 +49,7 @@ def test_each_version_has_one_spelling(rule):
 
 
 def test_a_new_genesis_states_the_present_methods():
-    rules = SectionRules.draft(ledger=True, f=12, window=3)
+    rules = SectionRules.draft(ledger=True, window=3)
     stated = rules.f, rules.arithmetic, rules.hashed_proposals, rules.ledger, rules.window
     assert stated == (16, 5, True, 2, 3)
     assert SectionRules.draft().ledger is False

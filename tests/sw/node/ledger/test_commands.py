@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from tests.ports import find_free_ports
+from tests.records.checks.nodes import run_nodes
 from tests.sw.node.ledger.books import make_swarm
 from tests.sw.node.swarms import make_folders
-from tests.test_released import run_nodes
 from tests.waiting import PATIENCE, run_patiently
 from tmesh import Client, InvalidInput, LinkError
 from tmesh.consensus.genesis import SectionRules

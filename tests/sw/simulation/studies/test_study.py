@@ -215,5 +215,5 @@ def test_a_campaign_without_a_scenario_decides_a_choice_and_draws_it(file: Path)
     assert main(["campaign", str(file), "--workers", "1", "--picture", str(picture)]) == 0
     with file.with_suffix(".csv").open() as text:
         [row] = csv.DictReader(text)
-    assert (row["decided"], row["followed"], row["rounds"]) == ("True", "True", "")
+    assert (row["decided"], row["followed"]) == ("True", "True")
     assert "<svg" in picture.read_text()

@@ -62,7 +62,7 @@ def test_payments_replace_the_choice_that_a_scenario_does_not_state():
 
 @pytest.mark.parametrize("name", SHIPPED)
 def test_a_shipped_scenario_states_no_version(name):
-    assert not Scenario.shipped(name).rules.keys() & {"arithmetic", "ledger"}
+    assert "ledger" not in Scenario.shipped(name).rules
 
 
 @pytest.mark.parametrize(("key", "name"), [("device", "reference"), ("config", "ecpix5")])
@@ -81,7 +81,7 @@ def test_a_retired_device_or_configuration_is_refused_by_name(key, name):
         ("faulty = 1", "faulty: "),
         ("rules.kappa = 4", "rules: kappa: "),
         ("rules.f = 14", "rules: f: "),
-        ("rules.arithmetic = 6", "rules: arithmetic must be from 1 to 5"),
+        ("rules.arithmetic = 5", "rules: arithmetic: this rule is no choice"),
         ("byzantine.deaf = 1", "byzantine: 'deaf' is none of"),
         ("ledger.load = 1", "ledger: the table of a ledger's settings is [payments]"),
     ],

@@ -1,7 +1,4 @@
-"""The stored data and results of 0.12.0 (87078b20), the first with a ledger.
-
-tests/released/87078b20/README.md describes the record.
-"""
+"""Stored transfers and ledgers keep their bytes, balances and histories, and pay again."""
 
 import asyncio
 import contextlib
@@ -11,64 +8,50 @@ from collections import Counter
 from pathlib import Path
 from unittest import mock
 
-import numpy as np
 import pytest
 
-import tmesh
-from tests.compat.checks.commands import check_keys, read_keys, run_for_answer, run_to_json
-from tests.compat.checks.core import hash_results, read_complex, read_operand, run_call
-from tests.compat.checks.exports import check_interface_and_bench
-from tests.compat.checks.nodes import ask_socket, move_to_free_ports, read_metric_names, run_nodes
-from tests.compat.checks.records import (
-    RELEASED,
-    check_nested,
-    check_stored_value,
-    enter_release,
-    hash_values,
-    read_record,
-)
+from tests.records.checks.commands import check_keys, run_for_answer
+from tests.records.checks.nodes import ask_socket, move_to_free_ports, run_nodes
+from tests.records.checks.records import check_nested, check_stored_value
+from tests.records.releases import V12, V13, V14, each, inside
 from tests.waiting import await_condition, run_patiently
 from tmesh.cli.main import main
 from tmesh.node.members import Swarm
-from tmesh.node.storage import records
 from tmesh.node.storage.ledger_file import LedgerFile
-from tmesh.payments import Cause, Output, Receipt, Refused, SignedTransfer, Transfer
+from tmesh.payments import Cause, Output, Refused, SignedTransfer, Transfer
 
-RECORD = RELEASED / "87078b20"
-EXPECTED, CALLS = read_record(RECORD, "expected", "calls")
+NODES = [(swarm, name) for swarm in ("plain", "teams") for name in V12[swarm]["alone"]]
 
-SWARMS = "plain", "teams"
-NODES = [(swarm, name) for swarm in SWARMS for name in EXPECTED[swarm]["alone"]]
+#: The swarms with a ledger that the releases from 0.13.0 on have stored, and their nodes' folders.
+LEDGERS = {
+    record: [name for name, swarm in record.expected.items() if "calls" in swarm]
+    for record in (V13, V14)
+}
+WALLETS = {
+    record: [home for swarm in swarms for home in record[swarm]["homes"]]
+    for record, swarms in LEDGERS.items()
+}
 
 #: The secret key of the owner that is no member.
 STRANGER = bytes(range(32))
 
 
 @pytest.fixture
-def release(tmp_path, monkeypatch):
-    enter_release(RECORD.name, tmp_path, monkeypatch)
+def ask(capsys):
+    """Run a command beside the running nodes, and parse each line of its JSON."""
 
+    async def run_command(arguments):
+        assert await asyncio.to_thread(main, shlex.split(f"{arguments} --json")) == 0
+        text = capsys.readouterr().out
+        if arguments.startswith("ledger history"):
+            return [*map(json.loads, text.splitlines())]
+        return json.loads(text)
 
-@pytest.fixture(scope="module")
-def core():
-    with tmesh.open_core() as engine:
-        yield engine
-
-
-def read_array(name):
-    with np.load(RECORD / "matrices.npz") as archive:
-        return read_complex(archive[name])
-
-
-def call_core(core, method, *stored):
-    if method == "weigh":
-        arguments = [read_operand(operand, read_array) for operand in stored]
-        return core.evolve(*arguments, weight=True)
-    return run_call(core, method, *stored, read_array=read_array)
+    return run_command
 
 
 def read_signed(name):
-    stored = json.loads((RECORD / "transfers" / f"{name}.json").read_bytes())
+    stored = json.loads((V12.folder / "transfers" / f"{name}.json").read_bytes())
     return SignedTransfer(bytes.fromhex(stored["body"]), bytes.fromhex(stored["proofs"]))
 
 
@@ -91,14 +74,14 @@ def to_plain(value):
 async def run_swarm(swarm):
     """Run all present members of a stored swarm, and yield them by their folders' names."""
     move_to_free_ports(swarm)
-    names = EXPECTED[swarm]["alone"]
+    names = V12[swarm]["alone"]
     async with run_nodes([Path(swarm, name) for name in names]) as nodes:
         yield dict(zip(names, nodes, strict=True))
 
 
 async def repeat_calls(swarm, nodes):
     """Repeat each stored call. It must return its old transfer, and refuse another amount."""
-    for call in EXPECTED[swarm]["calls"]:
+    for call in V12[swarm]["calls"]:
         method = getattr(nodes[call["node"]].ledger, call["call"])
         arguments = call["arguments"]
         assert (await method(**arguments)).id.hex() == call["transfer"]
@@ -121,52 +104,16 @@ async def check_spent(node, name):
     assert refusal.value.cause == "spent-input"
 
 
-# Results that stay
+# Transfers
 
 
 def test_refusals_keep_their_causes():
-    assert set(EXPECTED["causes"]) <= set(Cause)
+    assert set(V12["causes"]) <= set(Cause)
 
 
-@pytest.mark.parametrize("name", CALLS)
-def test_a_call_of_the_core_keeps_its_bits(name, core):
-    call, pin = CALLS[name]
-    assert hash_results(call_core(core, *call)) == pin
-
-
-@pytest.mark.parametrize("call", EXPECTED["refused calls"], ids=lambda call: call[0])
-def test_a_refused_call_is_still_refused(call, core):
-    with pytest.raises(tmesh.InvalidInput):
-        call_core(core, *call)
-
-
-@pytest.mark.parametrize("arguments", ["certificates/overlap", "certificates/corridor"])
-def test_glued_frames_keep_their_bits(arguments, release):
-    glued = run_for_answer(f"glue {arguments}")
-    glued["reasons"] = sorted(set(glued["reasons"]))
-    check_stored_value(glued, EXPECTED["tmesh glue"][arguments])
-
-
-@pytest.mark.parametrize("file", EXPECTED["scenarios"])
-def test_a_scenario_keeps_its_result_and_its_keys(file, release):
-    run = run_to_json(f"run {file}")
-    check_nested(run, EXPECTED["scenarios"][file])
-    if f"run {file}" in read_keys():
-        check_keys(f"run {file}", run)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("name", EXPECTED["blocks"])
-def test_an_export_keeps_its_interface(name, release):
-    check_interface_and_bench(name, EXPECTED["blocks"][name])
-
-
-# Stored data
-
-
-@pytest.mark.parametrize("name", EXPECTED["transfers"])
+@pytest.mark.parametrize("name", V12["transfers"])
 def test_a_transfer_keeps_its_bytes_and_its_id(name):
-    released = EXPECTED["transfers"][name]
+    released = V12["transfers"][name]
     transfer = build_transfer(released)
     body = read_signed(name).body
     assert transfer.encode() == body
@@ -176,51 +123,32 @@ def test_a_transfer_keeps_its_bytes_and_its_id(name):
 
 @pytest.mark.parametrize("name", ["committed", "rival", "unsent"])
 def test_a_signature_keeps_its_bytes(name):
-    transfer = build_transfer(EXPECTED["transfers"][name])
-    swarm_id = bytes.fromhex(EXPECTED["plain"]["first"])
+    transfer = build_transfer(V12["transfers"][name])
+    swarm_id = bytes.fromhex(V12["plain"]["first"])
     assert transfer.sign(swarm_id, [STRANGER]) == read_signed(name)
 
 
-@pytest.mark.parametrize("file", EXPECTED["swarms"])
-def test_a_swarm_keeps_its_ids_and_its_teams(file):
-    swarm = Swarm.load(RECORD / file)
-    teams = {team.prefix: list(team.agents) for team in swarm.sections.teams}
-    assert [genesis.id.hex() for genesis in swarm.geneses] == EXPECTED["swarms"][file]["ids"]
-    assert teams == EXPECTED["swarms"][file]["teams"]
+# Merges
 
 
-@pytest.mark.parametrize("file", EXPECTED["receipts"])
-def test_a_receipt_verifies_and_keeps_its_bytes(file, release):
-    swarm_file, released = EXPECTED["receipts"][file]
-    stored = Path(file).read_bytes()
-    assert Receipt.decode(stored).encoded == stored
-    answer = run_for_answer(f"verify {file} --swarm {swarm_file}")
-    check_keys("verify", answer)
-    check_nested(answer, released | {"receipt": stored.hex()})
-
-
-@pytest.mark.parametrize("arguments", EXPECTED["tmesh verify"])
-def test_the_command_verify_keeps_its_status_and_its_first_line(arguments, release, capsys):
-    status = main(["verify", *json.loads(arguments)])
-    first_line = capsys.readouterr().out.partition("\n")[0]
-    released = EXPECTED["tmesh verify"][arguments]
-    if "land drone 8" in arguments:  # a genuine commit of another name had the status 2
-        released = [1, released[1]]
-    assert [status, first_line] == released
-
-
-@pytest.mark.parametrize("sources", EXPECTED["merges"])
-def test_a_merge_keeps_its_digest_and_its_findings(sources, release):
-    released = dict(EXPECTED["merges"][sources])
+@pytest.mark.parametrize("sources", V12["merges"])
+@inside(V12)
+def test_a_merge_keeps_its_digest_and_its_findings(sources):
+    released = dict(V12["merges"][sources])
     status = released.pop("status")
     check_stored_value(run_for_answer(f"ledger merge {sources}", status), released)
 
 
-@pytest.mark.parametrize(("swarm", "name"), NODES)
-def test_a_journal_keeps_its_records(swarm, name, release):
-    paths = sorted(Path(swarm, name).glob("*.journal"))
-    stored = [[record.hex() for record in records.stored(path)] for path in paths]
-    assert hash_values(stored) == EXPECTED[swarm]["journals"][name]
+@each("swarm", LEDGERS)
+def test_a_backup_merges_with_a_killed_node_to_the_released_digest(record, swarm, copy):
+    first, *_, last = record[swarm]["homes"]
+    merged = run_for_answer(
+        f"ledger merge {swarm}/r1.backup {first} {last} --swarm {swarm}/swarm.json"
+    )
+    assert merged["digest"] == record[swarm]["merge"]
+
+
+# Each node alone
 
 
 async def describe_node(node, calls):
@@ -245,22 +173,24 @@ async def describe_node(node, calls):
 
 
 @pytest.mark.parametrize(("swarm", "name"), NODES)
-def test_a_node_finds_its_coins_heights_and_receipts_in_its_own_files(swarm, name, release):
+@inside(V12)
+def test_a_node_finds_its_coins_heights_and_receipts_in_its_own_files(swarm, name):
     move_to_free_ports(swarm)
 
     async def work():
         async with run_nodes([Path(swarm, name)]) as (node,):
-            return await describe_node(node, EXPECTED[swarm]["calls"])
+            return await describe_node(node, V12[swarm]["calls"])
 
     for _ in range(2):  # the first start may rewrite files
-        assert to_plain(run_patiently(work())) == EXPECTED[swarm]["alone"][name]
+        assert to_plain(run_patiently(work())) == V12[swarm]["alone"][name]
 
 
 @pytest.mark.parametrize(("swarm", "name"), NODES)
-def test_a_migrated_history_starts_at_the_first_block(swarm, name, release):
+@inside(V12)
+def test_a_migrated_history_starts_at_the_first_block(swarm, name):
     """Its rows add up to the stored balance, apart from the node's issues to others."""
     move_to_free_ports(swarm)
-    stored = EXPECTED[swarm]["alone"][name]
+    stored = V12[swarm]["alone"][name]
 
     async def work():
         async with run_nodes([Path(swarm, name)]) as (node,):
@@ -277,26 +207,53 @@ def test_a_migrated_history_starts_at_the_first_block(swarm, name, release):
 
 
 @pytest.mark.parametrize("step", ["add_spares", "add_history"])
-def test_a_migration_that_is_cut_off_loses_nothing(release, step):
+@inside(V12)
+def test_a_migration_that_is_cut_off_loses_nothing(step):
     """The first step copies the blocks into a new file, and the second derives their rows."""
     move_to_free_ports("plain")
 
     async def work():
         async with run_nodes([Path("plain/1")]) as (node,):
-            return await describe_node(node, EXPECTED["plain"]["calls"])
+            return await describe_node(node, V12["plain"]["calls"])
 
     crash = mock.patch.object(LedgerFile, step, side_effect=ZeroDivisionError)
     with crash, pytest.raises(ZeroDivisionError):
         run_patiently(work())
-    assert to_plain(run_patiently(work())) == EXPECTED["plain"]["alone"]["1"]
+    assert to_plain(run_patiently(work())) == V12["plain"]["alone"]["1"]
 
 
-def test_a_node_serves_the_released_metrics(release):
-    assert set(EXPECTED["metrics"]) <= read_metric_names(move_to_free_ports("plain")[0])
+def list_rows(wallet):
+    """The record has a history of one row as that row."""
+    return wallet["history"] if isinstance(wallet["history"], list) else [wallet["history"]]
 
 
-def test_old_ids_pay_once_and_old_transfers_keep_their_fate(release):
-    released = EXPECTED["plain"]
+@pytest.mark.slow_cases(home=[*WALLETS[V13][1:], *WALLETS[V14]])
+@each("home", WALLETS)
+def test_a_node_alone_has_its_wallet_and_resumes_at_each_cursor(record, home, copy, ask):
+    swarm = Path(home).parent.name
+    move_to_free_ports(swarm)
+    wallet = record[swarm]["wallets"][home]
+    rows = list_rows(wallet)
+
+    async def work():
+        async with run_nodes([Path(home)]):
+            check_nested(await ask(f"ledger balance {home}"), wallet["balance"])
+            check_nested(await ask(f"ledger history {home}"), rows)
+            for count, row in enumerate(rows, 1):
+                check_nested(
+                    await ask(f"ledger history {home} --after {row['cursor']}"), rows[count:]
+                )
+
+    for _ in range(2):  # the first start may rewrite files
+        run_patiently(work())
+
+
+# The nodes together
+
+
+@inside(V12)
+def test_old_ids_pay_once_and_old_transfers_keep_their_fate():
+    released = V12["plain"]
 
     async def work():
         async with run_swarm("plain") as nodes:
@@ -308,16 +265,17 @@ def test_old_ids_pay_once_and_old_transfers_keep_their_fate(release):
             await check_spent(nodes["3"], "rival")
             for name in "committed", "unsent":
                 receipt = await nodes["3"].ledger.submit(read_signed(name))
-                assert receipt.id.hex() == EXPECTED["transfers"][name]["id"]
+                assert receipt.id.hex() == V12["transfers"][name]["id"]
 
     run_patiently(work())
 
 
-def test_coins_that_crossed_teams_are_spent_once(release):
+@inside(V12)
+def test_coins_that_crossed_teams_are_spent_once():
     async def work():
         async with run_swarm("teams") as nodes:
             await repeat_calls("teams", nodes)
-            assert await read_balances(nodes) == EXPECTED["teams"]["balances"]
+            assert await read_balances(nodes) == V12["teams"]["balances"]
             await check_spent(nodes["echo"], "crossed-again")
 
             # The earlier members certified the transfer that made golf's only coin.
@@ -328,13 +286,33 @@ def test_coins_that_crossed_teams_are_spent_once(release):
     run_patiently(work())
 
 
-def test_the_socket_and_the_commands_keep_their_keys_and_statuses(release, capsys):
+@pytest.mark.slow_cases(swarm=["disjoint"])
+@each("swarm", LEDGERS)
+def test_used_ids_pay_once_and_the_ledger_pays_again(record, swarm, copy, ask):
+    released, folders = record[swarm], move_to_free_ports(swarm)
+
+    async def work():
+        async with run_nodes(folders) as nodes:
+            for command, transfer in released["calls"].items():
+                assert (await ask(command))["id"] == transfer
+            for home, wallet in released["wallets"].items():
+                check_nested(await ask(f"ledger balance {home}"), wallet["balance"])
+            ledger = nodes[1].ledger
+            issuer = (await ledger.balance(asset="credit"))[0].issuer
+            receipt = await ledger.pay(1, "credit", nodes[2].ledger.key, issuer=issuer)
+            receipt.verify(Swarm.load(Path(swarm, "swarm.json")))
+
+    run_patiently(work())
+
+
+@inside(V12)
+def test_the_socket_and_the_commands_keep_their_keys_and_statuses(capsys):
     folder = Path("plain/0")
     order = {"amount": 1, "asset": "credit", "to": 1}
     calls = {
         "issue": order,
         "pay": order,
-        "receipt": {"id": EXPECTED["transfers"]["committed"]["id"]},
+        "receipt": {"id": V12["transfers"]["committed"]["id"]},
         "submit": json.loads(Path("transfers/unsent.json").read_bytes()),
         "coins": {},
         "balance": {},

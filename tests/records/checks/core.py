@@ -1,20 +1,16 @@
 """Repeats the stored calls of the core."""
 
+import functools
+
 import numpy as np
 
 import tmesh
-from tests.compat.checks.records import hash_values
+from tests.records.checks.records import hash_values
 
 SMALL_ENGINE = "ulx3s-25f-tensor"
 
 #: A record's integer for a matrix's entry 1.
 MATRIX_SCALE = 2**20
-
-
-def check_capacity(config: str, released: dict[str, int]) -> None:
-    with tmesh.open_core("model", config) as device:
-        for key, capacity in released.items():
-            assert getattr(device.config, key) >= capacity
 
 
 def call_matrices(device, u, k, x, a, b, rho):
@@ -29,8 +25,14 @@ def call_matrices(device, u, k, x, a, b, rho):
     }
 
 
-def read_complex(matrices):
-    return matrices.astype(np.int64) @ [1, 1j] / MATRIX_SCALE
+@functools.cache
+def read_matrices(record):
+    with np.load(record.folder / "matrices.npz") as archive:
+        return {name: array.astype(np.int64) for name, array in archive.items()}
+
+
+def read_complex(record, name):
+    return read_matrices(record)[name] @ [1, 1j] / MATRIX_SCALE
 
 
 def hash_results(results):
@@ -44,21 +46,28 @@ def to_words(digits, link):
     return np.frombuffer(bytes.fromhex(digits), "<u4").reshape(-1, link // 32)
 
 
-def read_operand(stored, read_array):
+def read_operand(record, stored):
     match stored:
         case [str(name), int(count)]:
-            return read_array(name)[:count]
+            return read_complex(record, name)[:count]
     return stored
 
 
-def read_gates(stored, read_array):
+def read_gates(record, stored):
     if isinstance(stored, int):
         return tmesh.plan_interference(stored)
-    return [(read_array(name)[row], tuple(qubits)) for name, row, qubits in stored]
+    return [(read_complex(record, name)[row], tuple(qubits)) for name, row, qubits in stored]
 
 
-def run_call(device, method, *stored, read_array):
-    arguments = [read_operand(operand, read_array) for operand in stored]
+def call_core(core, record, method, *stored):
+    arguments = [read_operand(record, operand) for operand in stored]
+    if method == "weigh":
+        return core.evolve(*arguments, weight=True)
     if method in ("apply_gates", "evolve_hyperedges"):
-        arguments[0] = read_gates(stored[0], read_array)
-    return getattr(device, method)(*arguments)
+        arguments[0] = read_gates(record, stored[0])
+    return getattr(core, method)(*arguments)
+
+
+def check_call(core, record, name):
+    call, pin = record.read("calls")[name]
+    assert hash_results(call_core(core, record, *call)) == pin, name

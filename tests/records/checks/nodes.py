@@ -12,7 +12,7 @@ from typing import Any
 from urllib.request import ProxyHandler, build_opener
 
 import tmesh
-from tests.compat.checks.records import check_stored_value
+from tests.records.checks.records import check_stored_value
 from tests.sw.node.links import find_free_port
 from tests.waiting import PATIENCE, run_patiently
 from tmesh.consensus.finality import Certificate

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from tests.compat.checks.commands import run_for_answer
-from tests.compat.checks.records import check_nested
+from tests.records.checks.commands import run_for_answer
+from tests.records.checks.records import check_nested
 from tmesh.consensus.finality import Certificate
 from tmesh.payments import Receipt
 

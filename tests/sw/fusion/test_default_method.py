@@ -1,4 +1,4 @@
-"""There is one method: the default finds true frames, and `arithmetic` selects nothing."""
+"""The default method finds true frames among false links."""
 
 import networkx as nx
 import numpy as np
@@ -7,13 +7,8 @@ from scipy.spatial import KDTree
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.fusion.vectors import EVIDENCE
 
 AGENTS = 16
-
-TRIANGLE = tmesh.Scenario(
-    agents=3, device="model", topology={"kind": "complete"}, question={"kind": "frames"}
-)
 
 
 def draw_mesh(rng):
@@ -54,43 +49,3 @@ def test_the_default_backs_no_wrong_frame_although_a_fifth_of_the_links_are_fals
             assert np.degrees((gauges * gauges.mean().inv()).magnitude()).max() < 20, seed
             backed += len(fused.value)
     assert backed > 0.9 * 100 * AGENTS
-
-
-def fuse_links(arithmetic):
-    return tmesh.fuse(EVIDENCE["frames"], arithmetic=arithmetic).verdict
-
-
-def fuse_map(arithmetic):
-    return tmesh.fuse(EVIDENCE["map"], arithmetic=arithmetic).verdict
-
-
-def find_frames(arithmetic):
-    turns = Rotation.from_euler("z", [[10], [20], [33]], degrees=True)
-    found = tmesh.find_frames([[0, 1], [1, 2], [0, 2]], turns, arithmetic=arithmetic)
-    return found.frames.as_quat().tolist()
-
-
-def run_scenario(arithmetic):
-    rules = {} if arithmetic is None else {"arithmetic": arithmetic}
-    return tmesh.run(TRIANGLE.varied(rules=rules)).certificates[0].encoded
-
-
-CALLS = fuse_links, fuse_map, find_frames, run_scenario
-
-
-@pytest.mark.parametrize("call", CALLS)
-@pytest.mark.parametrize(("arithmetic", "warnings"), [(1, 1), (2, 1), (3, 1), (4, 1), (5, 0)])
-def test_a_retired_arithmetic_gets_one_warning_and_the_same_bits(
-    call, arithmetic, warnings, caplog
-):
-    expected = call(None)
-    assert call(arithmetic) == expected
-    assert len(caplog.messages) == warnings
-    assert all(f"arithmetic {arithmetic} is retired" in line for line in caplog.messages)
-
-
-@pytest.mark.parametrize("call", CALLS)
-@pytest.mark.parametrize("arithmetic", [0, 6, "5", 4.5])
-def test_an_arithmetic_that_no_release_has_had_is_refused(call, arithmetic):
-    with pytest.raises(tmesh.InvalidInput, match="arithmetic must be"):
-        call(arithmetic)

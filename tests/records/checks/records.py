@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
 RELEASED = Path(__file__).parents[2] / "released"
@@ -54,6 +55,6 @@ def hash_values(*values):
     return hashlib.sha256(text.encode()).hexdigest()[:12]
 
 
-def read_record(record: Path, *names: str) -> list[Any]:
-    """Parse these JSON files of a record, which are named without their suffix."""
-    return [json.loads((record / f"{name}.json").read_bytes()) for name in names]
+def list_numbers(value):
+    """Return a value's numbers as an array. Frames get a row for each agent."""
+    return np.array([[int(k), *v] for k, v in value.items()] if isinstance(value, dict) else value)

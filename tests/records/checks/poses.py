@@ -9,9 +9,9 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 import tmesh
-from tests.compat.checks.commands import check_keys
-from tests.compat.checks.nodes import run_nodes, stream_evidence, track
-from tests.compat.checks.records import GROWTH
+from tests.records.checks.commands import check_keys
+from tests.records.checks.nodes import run_nodes, stream_evidence, track
+from tests.records.checks.records import GROWTH
 from tests.waiting import run_patiently
 from tmesh.fusion import collapse
 from tmesh.fusion.plain import describe_value, parse_evidence
@@ -58,11 +58,6 @@ def fuse_plain(trails: list[Any]) -> Any:
     """Fuse trails that have the form of the control socket."""
     evidence = [parse_evidence({"kind": "trail", "evidence": trail}) for trail in trails]
     return describe_value(tmesh.fuse(evidence).verdict)
-
-
-def check_defaults(name: str, released: dict[str, Any]) -> None:
-    model = getattr(tmesh, name)()
-    assert {key: getattr(model, key) for key in released} == released
 
 
 def read_trails(world: str, end: float) -> list[Any]:

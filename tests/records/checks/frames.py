@@ -8,8 +8,7 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.compat.checks.core import SMALL_ENGINE
-from tests.compat.checks.records import GROWTH
+from tests.records.checks.records import GROWTH
 from tmesh.simulation.swarm.sensors import frame_errors
 
 #: The record lets each count of frames or links shrink to this share.
@@ -28,12 +27,6 @@ def list_evidence(name):
         links[i][j] = link
         links[j][i] = link.inv()
     return [*map(tmesh.Frames, links)]
-
-
-def check_pinned_frames(name, digest):
-    evidence = list_evidence(name)
-    for config in None, SMALL_ENGINE:
-        assert tmesh.fuse(evidence, config=config).verdict.digest.hex() == digest
 
 
 def to_rotations(quaternions):

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.compat.checks.commands import run_tmesh
+from tests.records.checks.commands import run_tmesh
 
 
 def export_module(name, released):

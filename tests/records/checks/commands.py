@@ -15,9 +15,18 @@ from typer.testing import CliRunner
 from tmesh.cli import app, main
 from tmesh.simulation.campaigns import Store
 
+#: The columns of a campaign that were always empty.
+DROPPED_KEYS = {"csv.rounds", "csv.generations"}
+
+
+def upgrade(text: str) -> str:
+    """Apply the changelog's steps to a release's arguments or scenario."""
+    text = re.sub(r" --arithmetic \d|, (arithmetic|hashed_proposals) = \w+", "", text)
+    return re.sub(r"--config ecpix5(?!-)", "--config ecpix5-tensor", text)
+
 
 def run_tmesh(arguments: str) -> str:
-    result = CliRunner().invoke(app, arguments, catch_exceptions=False)
+    result = CliRunner().invoke(app, upgrade(arguments), catch_exceptions=False)
     assert result.exit_code == 0, result.output
     return result.output
 
@@ -61,7 +70,7 @@ def read_keys() -> dict[str, list[str]]:
 def check_keys(output: str, document: Any) -> None:
     """Check that a document has the released keys of an output. `#` is an agent or a team."""
     keys = {re.sub(r"\.(\d+\b|team\d+/)", ".#", key) for key in list_json_keys(document)}
-    assert set(read_keys()[output]) - keys == set(), output
+    assert set(read_keys()[output]) - keys <= DROPPED_KEYS, output
 
 
 def read_outputs(json_path: str, csv_path: str) -> dict[str, Any]:
@@ -97,11 +106,3 @@ def verify(file: str) -> list[Any]:
     if "unbacked" in results[-1]:  # this line follows the ticks of a recording
         assert results.pop()["unbacked"] == sum(not tick["backed"] for tick in results)
     return results
-
-
-def check_fused_table(arguments: str, released: list[Any], retired: set[str]) -> None:
-    """Compare `tmesh fuse` with a record, but for the digests of the `retired` methods' tables."""
-    skipped = {"digest"} if Path(arguments.split()[0]).stem in retired else set()
-    for result, fields in zip(run_fuse(arguments), released, strict=True):
-        keys = fields.keys() - skipped
-        assert {key: result[key] for key in keys} == {key: fields[key] for key in keys}
