@@ -18,6 +18,7 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
 from tmesh.node.home import NodeSettings
+from tmesh.simulation.known_trials import TRIALS
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
 from tmesh.simulation.payments.protocol import PAYMENT_METRICS
@@ -64,11 +65,21 @@ def describe_settings() -> Iterator[str]:
     yield "\n## A scenario\n"
     yield "A scenario is a file for [`tmesh run FILE`](simulator.md). It has at most 1 MiB,"
     yield "16,384 agents, 8,388,608 links and 64 questions. The table `[rules]` has the same keys"
-    yield "as the file of `tmesh genesis --rules`."
+    yield "as the file of `tmesh genesis --rules`. Maps and trails have"
+    yield "[further keys](../extras/robots/docs/keys.md)."
     for title, table in TABLES.items():
         yield f"\n### {title}\n\n{_flowing(table.__doc__)}\n"
         yield from _fields(table)
     yield from _describe_campaign()
+
+
+def describe_pose_keys() -> Iterator[str]:
+    """Yield the lines of the robots' page with their keys of a scenario."""
+    yield "# Keys for maps and trails\n"
+    table = "[the table `[question]`](../../../docs/settings.md#table-question)"
+    yield f"The robots add these keys to {table}"
+    yield "of a scenario. Defaults stand in parentheses.\n"
+    yield from _fields(TRIALS.require("trail").question_type, inherited=Question)
 
 
 def _describe_campaign() -> Iterator[str]:
@@ -134,9 +145,9 @@ def _render_readme() -> str:
     return _README_TABLE.sub(lambda _: "\n".join(describe_results()) + "\n", text)
 
 
-def _fields(table: type[Settings]) -> Iterator[str]:
+def _fields(table: type[Settings], inherited: type[Settings] = Settings) -> Iterator[str]:
     for name, field in table.model_fields.items():
-        if (table, name) not in WITHOUT_EFFECT:
+        if (table, name) not in WITHOUT_EFFECT and name not in inherited.model_fields:
             yield f"- `{name}`{_default(field)}: {_flowing(field.description)}"
 
 
@@ -154,6 +165,7 @@ def _default(field: FieldInfo) -> str:
 #: The function that returns each page's text, by the page's path from `DOCS`.
 PAGES: dict[str, Callable[[], str]] = {
     "settings.md": lambda: "\n".join(describe_settings()) + "\n",
+    "../extras/robots/docs/keys.md": lambda: "\n".join(describe_pose_keys()) + "\n",
     "engine-interface.md": runpy.run_path(str(DOCS / "engine_interface.py"))["render_page"],
     "../README.md": _render_readme,
 }

@@ -21,10 +21,11 @@ MODULES = {
 TOOLS = {
     "editables": ("Makefile", "--editable"),
     "furo": ("docs/conf.py", '"furo"'),
-    "fusesoc": ("tests/hw/ip/test_export_formats.py", "fusesoc"),
+    "fusesoc": ("tests/hw/ip/test_ip.py", "fusesoc --cores-root"),
     "hatchling": ("pyproject.toml", "hatchling.build"),
     "mypy": ("Makefile", "$(BIN)/mypy"),
     "myst-parser": ("docs/conf.py", '"myst_parser"'),
+    "pythondata-cpu-picorv32": ("examples/core/soft_core/firmware.c", "pythondata_cpu_picorv32"),
     "pytest-xdist": ("Makefile", "--dist worksteal"),
     "ruff": ("Makefile", "$(BIN)/ruff"),
     "sphinx": ("Makefile", "sphinx-build"),

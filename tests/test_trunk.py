@@ -16,7 +16,6 @@ TRUNK = "hw", "sw", "sim"
 #: The only modules of the trunk that name an extra, each with the reason.
 POINTERS = {
     "tmesh.cli.main": "tmesh ros",
-    "tmesh.cli.fuse": "tmesh fuse, for logs and bags",
     "tmesh.cli.lab": "tmesh measure",
     "tmesh.cli.check": "tmesh check oracles",
     "tmesh.cli.protocols": "tmesh protocols",
@@ -152,7 +151,7 @@ def test_make_test_passes(trunk):
     ("command", "cause"),
     [
         ("run mission", "not 'trail'"),
-        ("fuse Makefile --kind trail", "lacks that extra"),
+        ("fuse Makefile --kind trail", "not 'trail'"),
         ("measure area", "lacks that extra"),
         ("verilog --config ulx3s-25f-trail", "no installed package has the units"),
     ],

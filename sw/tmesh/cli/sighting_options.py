@@ -1,7 +1,6 @@
-"""The options that several commands take for sightings and trails."""
+"""The options with which the commands of a node describe sightings."""
 
 import dataclasses
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
@@ -20,41 +19,6 @@ SensorFields = Annotated[
         help="For a map or trails: the noise, by the fields of tmesh.Sensor, such as "
         "metres=0.1,bearing_degrees=2.",
     ),
-]
-DriftFields = Annotated[
-    list[str] | None,
-    typer.Option(
-        metavar="NAME=NUMBER",
-        help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
-        "metres=0.05,degrees=3,scale=0.1.",
-    ),
-]
-AnchorsPath = Annotated[
-    Path | None,
-    typer.Option(
-        help="For trails: a table of surveyed radios or tags, with the columns id,x,y,z in the "
-        "shared frame."
-    ),
-]
-Antenna = Annotated[
-    str | None,
-    typer.Option(
-        metavar="X,Y,Z",
-        help="For trails: where ranges start, in the body's frame. Default: where TF puts the "
-        "ranges' frame, or else 0,0,0.",
-    ),
-]
-RangeFields = Annotated[
-    list[str] | None,
-    typer.Option(
-        metavar="ROLE=FIELD",
-        help="Where a custom message has its peer, range and own radio, and their unit, such as "
-        "peer=nodes.id,range=nodes.dis,radio=id,unit=mm. Default: the usual names of fields.",
-    ),
-]
-MessagePaths = Annotated[
-    list[Path] | None,
-    typer.Option(help="A .msg file, or a folder of them, that defines a custom message."),
 ]
 Up = Annotated[
     str | None,
@@ -79,17 +43,13 @@ def parse_view_options(
 
 def parse_sensor(values: list[str] | None) -> "Sensor | None":
     """Build the sensor that the options `--sensor` describe, or None without any."""
-    return _parse_fields("--sensor", values, tmesh.Sensor) if values else None
+    return parse_fields("--sensor", values, tmesh.Sensor) if values else None
 
 
-def parse_drift(values: list[str] | None) -> "Drift | None":
-    """Build the drift that the options `--drift` describe, or None without any."""
-    return _parse_fields("--drift", values, tmesh.Drift) if values else None
-
-
-def _parse_fields[Noise: ("Sensor", "Drift")](
+def parse_fields[Noise: ("Sensor", "Drift")](
     option: str, values: list[str], record: type[Noise]
 ) -> Noise | None:
+    """Build a record of noise from an option's NAME=NUMBER pairs."""
     names = [field.name for field in dataclasses.fields(record)]
     fields: dict[str, float] = {}
     for pair in (pair for value in values for pair in value.split(",")):

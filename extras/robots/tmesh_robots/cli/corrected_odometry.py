@@ -6,12 +6,12 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tmesh.cli.report.trajectories import Trajectories
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import format_instant
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh_robots.cli.fused_trails import FusedTick
+from tmesh_robots.cli.trajectories import Trajectories
 from tmesh_robots.poses.trails.frontend.odometry import (
     KEPT_KEYFRAMES,
     MAX_GAP,

@@ -1,19 +1,64 @@
-"""Reads the files of `tmesh fuse` that may be logs or bags."""
+"""Reads the files of `tmesh fuse` that may be logs or bags, and has them fused."""
 
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
 
-from tmesh.cli.fuse_questions import FileContents
-from tmesh.formats import ReadOptions, read_questions
+from tmesh.cli.fuse_extensions import FuseJob, note_idle
+from tmesh.cli.options import split_commas
+from tmesh.formats import EvidenceTable, ReadOptions, read_questions
 from tmesh.support.errors import InvalidInput
+from tmesh_robots.cli.fuse_poses import PoseFusion, check_picture
 from tmesh_robots.poses.bags.files import is_bag, list_files
 from tmesh_robots.poses.bags.trails import list_bag_options
 from tmesh_robots.poses.logs.files import find_trails, read_trails
 from tmesh_robots.poses.logs.log import TrailLog
 from tmesh_robots.poses.replay import read_log
 
+if TYPE_CHECKING:
+    from tmesh_robots.cli.fuse_options import PoseOptions
 
-def read_files(
+
+class FileContents(NamedTuple):
+    """What the files of `tmesh fuse` hold. The other fields are as in `PoseFusion`."""
+
+    questions: list[EvidenceTable] | TrailLog
+    read: Callable[[ReadOptions], list[EvidenceTable]]
+    is_log: bool
+    inputs: list[Path]
+
+
+def fuse_files(job: FuseJob, own: "PoseOptions", refusal: InvalidInput | None) -> None:
+    """Fuse the questions or the trails in a job's files, with the robots' `own` options."""
+    topics = split_commas(own.topics)
+    questions, read, is_log, inputs = _read_files(job.files, job.options, topics, refusal)
+    if isinstance(questions, list):
+        fusion = PoseFusion(
+            questions, job, read=read, inputs=inputs, frame=own.frame, is_log=is_log
+        )
+        return fusion.run(own.list_idle(fusion.kind))
+    from tmesh_robots.cli.fuse_trails import Job, fuse_trails  # it loads RELAX
+
+    job.check_kind("trail")
+    check_picture(own.picture, [], is_log)
+    trail_job = Job(
+        files=inputs,
+        every=own.every,
+        faults=job.faults,
+        frame=own.frame,
+        device=job.device,
+        config=job.config,
+        outputs=job.outputs,
+        calibrate=own.calibrate,
+        step=own.step,
+        radios=job.options.radios,
+    )
+    idle = [*job.list_idle("trail"), *own.list_idle("trail")]
+    fuse_trails(questions, trail_job, note_idle(idle, "trail"))
+
+
+def _read_files(
     files: list[Path], options: ReadOptions, topics: list[str], refusal: InvalidInput | None
 ) -> FileContents:
     """Read questions or trails. `refusal` tells why the files are no plain table, if that is known.

@@ -15,20 +15,13 @@ from matplotlib.typing import ColorType
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.cli.report.run_picture import apply_style, save_figure
-from tmesh.cli.report.symbols import (
-    GREY,
-    LEVEL_KEY,
-    ORANGE,
-    RED,
-    draw_levels,
-    draw_links,
-    draw_symbols,
-)
+from tmesh.cli.report.symbols import GREY, ORANGE, RED, draw_links, draw_symbols
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
 from tmesh.support.text import escape_controls
 from tmesh_robots.cli.corrected_odometry import correct_odometry, list_tracks
 from tmesh_robots.cli.fused_trails import FusedTick
+from tmesh_robots.cli.level_symbols import LEVEL_KEY, draw_levels
 from tmesh_robots.cli.levels import name_threat
 from tmesh_robots.poses.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh_robots.poses.trails.messages.encoded_map import Reason, TrailMap

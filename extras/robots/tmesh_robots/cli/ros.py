@@ -5,22 +5,29 @@ from typing import Annotated
 
 import typer
 
+from tmesh.cli.option_groups import group_options
 from tmesh.cli.options import print_file_notes
-from tmesh.cli.sighting_options import (
+from tmesh.cli.sighting_options import SensorFields, parse_sensor, parse_vector
+from tmesh.support.errors import InvalidInput
+from tmesh.support.text import start_logging
+from tmesh_robots.cli.trail_options import (
     AnchorsPath,
     Antenna,
     DriftFields,
     MessagePaths,
     RangeFields,
-    SensorFields,
     parse_drift,
-    parse_sensor,
-    parse_vector,
 )
-from tmesh.support.errors import InvalidInput
-from tmesh.support.text import start_logging
+
+_HEADINGS = {
+    "Robots and sensors": "sensor drift step anchors landmark flat antenna",
+    "Inputs": "odometry ranges radios range-fields msg peer agent-frame body-frame max-age",
+    "Results": "hertz namespace world-frame lead allow-unbacked",
+    "ROS 2": "domain network use-sim-time remap",
+}
 
 
+@group_options(_HEADINGS)
 def ros(
     folder: Annotated[Path, typer.Argument(help="The folder of a running node.")],
     resources: Annotated[

@@ -15,19 +15,18 @@ from tmesh.cli.report.symbols import (
     BLUE,
     GREEN,
     GREY,
-    LEVEL,
-    LEVEL_KEY,
     ORANGE,
     RED,
     SYMBOLS,
-    draw_levels,
     draw_links,
     draw_symbols,
 )
 from tmesh.core.numeric import FloatArray
 from tmesh.simulation.swarm import Scenario
+from tmesh_robots.cli.level_symbols import LEVEL, LEVEL_KEY, draw_levels
 from tmesh_robots.simulation.logbook import Logbook
 from tmesh_robots.simulation.missions import FIRST_KEYFRAME, find_keyframe
+from tmesh_robots.simulation.pose_question import PoseQuestion
 
 _INCHES, _DPI = (9.6, 6.8), 100
 
@@ -149,7 +148,7 @@ class _Scene:
 
     @property
     def _lie_start(self) -> int:
-        assert self.scenario.question is not None
+        assert isinstance(self.scenario.question, PoseQuestion)
         return find_keyframe(self.scenario.question.lie_start)
 
     def _draw_drones(self, axes: Axes, points: FloatArray, now: int, style: dict[str, Any]) -> None:
@@ -167,7 +166,7 @@ class _Scene:
 
     def _list_events(self) -> list[tuple[float, float, str, str]]:
         scenario, events = self.scenario, []
-        if scenario.question and scenario.question.mission:
+        if isinstance(scenario.question, PoseQuestion) and scenario.question.mission:
             events.append((-float(FIRST_KEYFRAME), 0.0, " free flight", "none"))
             events.append((0, 0, f" {scenario.question.mission}", "none"))
         if scenario.faulty:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.views import KindView, Row
-from tmesh.fusion import Fused, Sightings, Value
+from tmesh.fusion import Sightings, Value
 from tmesh_robots.cli.levels import summarise_levels
 
 if TYPE_CHECKING:
@@ -42,13 +42,6 @@ class MapView(_PlacesView):
         from tmesh_robots.cli.map_panels import list_map_panels
 
         return list_map_panels(result, answer)
-
-    def save_fused(
-        self, fused: Fused, names: Sequence[str], frame: str | None, title: str, path: Path
-    ) -> None:
-        from tmesh_robots.cli.map_picture import save_map
-
-        save_map(fused, names, frame, title, path)
 
     def vary_options(
         self, questions: "Sequence[EvidenceTable]", options: "ReadOptions"

@@ -15,7 +15,6 @@ from tmesh.fusion import Sightings, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
 from tmesh.simulation.swarm.question import Question
-from tmesh.simulation.swarm.sensors import Extra
 from tmesh.simulation.swarm.trials import Trial
 from tmesh.support import checks
 from tmesh_robots.poses.logs.files import read_trails
@@ -31,17 +30,21 @@ from tmesh_robots.simulation.mishaps import cut_radio, reboot
 from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS, MISSIONS, find_keyframe
 from tmesh_robots.simulation.motions import MOTIONS
 from tmesh_robots.simulation.plain_ranges import fit_plainly
+from tmesh_robots.simulation.pose_question import PoseQuestion
 from tmesh_robots.simulation.scores import OFF_METRES, measure_misses
-from tmesh_robots.simulation.site import SENSORS, Site, Surveyor, get_point, select_placed
+from tmesh_robots.simulation.site import SENSORS, Extra, Site, Surveyor, get_point, select_placed
 
 
 class _PoseTrial(Trial):
     unit = "m"
+    question_type = PoseQuestion
+    question: PoseQuestion
     #: The entries of the question's `measures` that the kind accepts.
     measures: ClassVar[tuple[str, ...]]
 
     @classmethod
     def check_question(cls, question: Question) -> None:
+        assert isinstance(question, PoseQuestion)
         for extra in question.measures:
             checks.choice(f"measures: an entry for a {question.kind}", extra, cls.measures)
 
@@ -123,6 +126,7 @@ class TrailTrial(_PoseTrial):
     @classmethod
     def check_question(cls, question: Question) -> None:
         super().check_question(question)
+        assert isinstance(question, PoseQuestion)
         checks.choice("motion: it", question.motion, list(MOTIONS))
         if question.mission is not None:
             checks.choice("mission: it", question.mission, list(MISSIONS))
@@ -136,7 +140,7 @@ class TrailTrial(_PoseTrial):
 
     def score_value(self, value: Value) -> dict[str, Any]:
         scores = super().score_value(value)
-        if value.answer is not None and self.question.has_flight:
+        if value.answer is not None and self.question.has_motion:
             honest = np.isin(range(self.scene.scenario.agents), self.scene.honest)
             levels = compare_levels(value.answer, self.truth.truth[:, -1], honest)
             scores["protection"] = score_levels(*levels)
@@ -161,7 +165,7 @@ class TrailTrial(_PoseTrial):
             self.measured = self._record(int(now))
 
     def open_logbook(self) -> Logbook | None:
-        return Logbook(self.flight, self.scene.honest) if self.question.has_flight else None
+        return Logbook(self.flight, self.scene.honest) if self.question.has_motion else None
 
     def draw_evidence(self) -> list[Any]:
         scene, scenario, question = self.scene, self.scene.scenario, self.question

@@ -4,16 +4,26 @@ import dataclasses
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import Map, Sensor, Sightings
-from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
 from tmesh_robots.poses.maps.sightings import MAX_SIGHTINGS
 from tmesh_robots.simulation.false_worlds import MapLie, Scenery
+
+#: The optional parts of a report: the seen agents' orientations, `up` and `position`.
+Extra = Literal["orientations", "up", "position"]
+
+#: The noise of a map's sensors: metres and a share along the ray, metres and radians across it.
+#: A camera knows bearings better than ranges, and a radio the reverse.
+SENSOR_NOISE = {
+    "round": (0.05, 0.01, 0.05, 0.01),
+    "camera": (0.03, 0.04, 0.01, 0.004),
+    "radio": (0.08, 0.0, 0.02, 0.05),
+}
 
 #: A site for 64 agents measures 100 × 100 × 10 m and has 16 landmarks. Others are as dense.
 SQUARE_METRES_PER_AGENT, HEIGHT_METRES, AGENTS_PER_LANDMARK = 100**2 / 64, 10.0, 4

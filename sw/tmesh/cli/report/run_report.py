@@ -12,7 +12,7 @@ def is_animated(question: Question | None, path: Path) -> bool:
     """Tell whether a picture is an animation: a GIF of the first question's flight or stages."""
     if question is None:
         return False
-    moves = question.has_flight or question.stages or question.kind == "transaction"
+    moves = question.has_motion or question.stages or question.kind == "transaction"
     return moves and path.suffix.lower() == ".gif"
 
 

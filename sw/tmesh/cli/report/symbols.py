@@ -7,7 +7,6 @@ import numpy as np
 import numpy.typing as npt
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.patches import Circle
 
 #: A function that draws one panel on the given axes.
 Panel = Callable[[Axes], None]
@@ -39,12 +38,6 @@ SYMBOLS: dict[str, dict[str, Any]] = {
     "suspect": {"color": RED, "marker": "o", "markersize": 12, "mew": 1.3, "mfc": "none", "ls": ""},
 }
 
-#: The disc of a horizontal protection level.
-LEVEL: dict[str, Any] = {"facecolor": (GREEN, 0.16), "edgecolor": GREEN, "linewidth": 0.8}
-
-#: Its marker in a legend.
-LEVEL_KEY: dict[str, Any] = {"marker": "o", "ms": 12, "mec": GREEN, "mfc": (GREEN, 0.16), "ls": ""}
-
 
 def list_symbols(figure: Figure) -> list[str]:
     """Return the legend labels, such as "pruned link", of the map symbols drawn in `figure`."""
@@ -56,13 +49,6 @@ def draw_symbols(axes: Axes, points: npt.ArrayLike, symbol: str) -> None:
     """Draw one of `SYMBOLS` at each of `points`, as seen from above."""
     if len(rows := np.asarray(points)):
         axes.plot(rows[:, 0], rows[:, 1], label=symbol, **SYMBOLS[symbol])
-
-
-def draw_levels(axes: Axes, points: Iterable[Any], radii: Iterable[float]) -> None:
-    """Draw each horizontal protection level around its point. NaN stands for none."""
-    for point, radius in zip(points, radii, strict=True):
-        if np.isfinite(point[0] + radius):
-            axes.add_artist(Circle((point[0], point[1]), radius, zorder=1.2, **LEVEL))
 
 
 def draw_lines(axes: Axes, ends: Iterable[tuple[Any, Any]], symbol: str) -> None:

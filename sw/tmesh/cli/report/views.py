@@ -12,7 +12,7 @@ from tmesh.support.text import format_json
 if TYPE_CHECKING:
     from tmesh.cli.report.symbols import Panel
     from tmesh.formats import EvidenceTable, ReadOptions
-    from tmesh.fusion import Fused, Value
+    from tmesh.fusion import Value
     from tmesh.simulation.swarm import Answer, Scenario, SectionResult, StreamResult
 
 #: A figure's name, its value, and its unit.
@@ -50,12 +50,6 @@ class KindView:
     def save_stream(self, result: "StreamResult", scenario: "Scenario", path: Path) -> None:
         """Draw or animate a simulated stream."""
         raise NotSupported("--picture: a stream of this kind has no picture")
-
-    def save_fused(
-        self, fused: "Fused", names: Sequence[str], frame: str | None, title: str, path: Path
-    ) -> None:
-        """Draw a result of `tmesh fuse`, in the frame of the agent with the name `frame`."""
-        raise NotSupported("--picture: this kind has no picture")
 
     def format_result(self, plain: Any) -> str:
         """Return the line for a conclusive result, as `Kind.describe_result` has converted it."""

@@ -1,27 +1,27 @@
 """The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
 
+import itertools
+from collections.abc import Iterator, Mapping
 from functools import partial
-from typing import Annotated, Literal, Self
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Self
 
-from pydantic import AfterValidator, Field, model_validator
+from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 
 from tmesh.fusion.kinds import check_kind
 from tmesh.simulation.known_trials import TRIALS
 from tmesh.simulation.network.channel import Seconds
-from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
-from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.scenario import Scenario
+
 Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
-SensorName = Annotated[
-    str, AfterValidator(partial(checks.choice, "it", options=list(SENSOR_NOISE)))
-]
 Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
 
 
 class Question(Settings):
-    """A quantity that a simulated swarm measures and fuses, such as a map.
+    """A quantity that a simulated swarm measures and fuses, such as frames.
 
     The agents' evidence is read from `file`, if that key is set. Otherwise the simulator picks a
     random true value, adds noise for each agent, and reports the result's distance from the truth.
@@ -34,28 +34,6 @@ class Question(Settings):
 
     kind: Annotated[str, AfterValidator(partial(check_kind, "it"))]
     """`trail`, `map`, `frames`, `transaction`, `direction`, `attitude`, `point` or `choice`."""
-    motion: str = "wander"
-    """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
-    `level` or `two-groups`."""
-    mission: str | None = None
-    """For a stream of trails: the pattern that follows `motion` from the first tick on. It is
-    `wander`, `level`, `formation`, `ring`, `file` or `winding-file`. In a mission, a partition also
-    cuts the ranges."""
-    lie_start: Seconds | None = None
-    """For a stream of trails: the simulated time at which the Byzantine agents start to falsify
-    evidence. By default, they lie throughout the flight."""
-    bias: Annotated[float, Field(ge=0, le=10, allow_inf_nan=False)] = 0.0
-    """For `trail`: the standard deviation of the offset that a link's ranges share, in metres."""
-    blocked: Share = 0.0
-    """For `trail`: the share of the links whose ranges are 0.5 to 2 m too long throughout."""
-    sensor: SensorName = "round"
-    """For `map`: the sensor that sights agents and landmarks, `round`, `camera` or `radio`."""
-    measures: Annotated[tuple[Literal[Extra, "height"], ...], Field(strict=False)] = ()
-    """Any further measurements of each agent. A `trail` takes `height`, and `position` from a GPS
-    receiver. A `map` takes `position`, `up` from an accelerometer, and the `orientations` of the
-    sighted agents."""
-    wrong_identities: Share = 0.0
-    """For `map`: the share of honest sightings that name the wrong agent or landmark."""
     noise: Magnitude = 2.0
     """Root mean square error of a generated measurement, in degrees. For a point, it has the unit
     of the coordinates."""
@@ -90,9 +68,14 @@ class Question(Settings):
     provisional: Annotated[tuple[Seconds, ...], Field(strict=False)] = ()
     """Simulated times, in seconds, at which each honest agent without a certificate asks for its
     provisional value. That value is fused without a quorum."""
-    then: "Question | None" = None
+    then: SerializeAsAny["Question"] | None = None
     """The table `[question.then]`: the next question. An agent opens it once it holds this one's
     certificate. After `frames`, each agent measures directions and attitudes in its own frame."""
+
+    if not TYPE_CHECKING:  # type checkers derive a signature from the fields
+
+        def __new__(cls, /, **values: Any) -> Self:
+            return super().__new__(_choose_type(values) if cls is Question else cls)
 
     @model_validator(mode="after")
     def _check_for_kind(self) -> Self:
@@ -118,9 +101,13 @@ class Question(Settings):
         return self
 
     @property
-    def has_flight(self) -> bool:
-        """Whether the evidence comes from a simulated flight."""
-        return self.kind == "trail" and not self.file
+    def has_motion(self) -> bool:
+        """Whether the simulated agents move, so that a picture can follow them."""
+        return False
+
+    def list_unused(self, scenario: "Scenario") -> Iterator[tuple[str, str]]:
+        """Yield the keys of a subclass that have no effect, separated by spaces, and the reason."""
+        return iter(())
 
     @property
     def chain(self) -> list["Question"]:
@@ -129,3 +116,14 @@ class Question(Settings):
         Each question names the next one in its field `then`.
         """
         return [self] if self.then is None else [self, *self.then.chain]
+
+
+def _choose_type(values: Mapping[str, Any]) -> type[Question]:
+    """Return the class of the kind's questions, or else that of another kind with all these keys.
+
+    So a campaign can vary the kind, and a key of another kind gets a warning.
+    """
+    kind = values.get("kind")
+    own = TRIALS[kind].question_type if isinstance(kind, str) and kind in TRIALS else Question
+    types = itertools.chain([own], (trial.question_type for trial in TRIALS.values()))
+    return next((each for each in types if values.keys() <= each.model_fields.keys()), own)

@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Literal
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -10,17 +9,6 @@ from scipy.spatial.transform import Rotation
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.frames import MAX_NEIGHBOURS
 from tmesh.support import checks
-
-#: The optional parts of a report: the seen agents' orientations, `up` and `position`.
-Extra = Literal["orientations", "up", "position"]
-
-#: The noise of a map's sensors: metres and a share along the ray, metres and radians across it.
-#: A camera knows bearings better than ranges, and a radio the reverse.
-SENSOR_NOISE = {
-    "round": (0.05, 0.01, 0.05, 0.01),
-    "camera": (0.03, 0.04, 0.01, 0.004),
-    "radio": (0.08, 0.0, 0.02, 0.05),
-}
 
 
 def draw_noise(count: int, noise_degrees: float, rng: np.random.Generator) -> Rotation:

@@ -82,6 +82,8 @@ class Trial(abc.ABC):
     unit = "degrees"
     #: The names of the lies that colluders can tell together. Scenarios name such liars by them.
     lies: ClassVar[Collection[str]] = ()
+    #: The class of the table `[question]`. A subclass of `Question` adds keys to it.
+    question_type: ClassVar[type[Question]] = Question
 
     def __init__(self, question: Question, scene: Scene, rng: np.random.Generator) -> None:
         self.question, self.scene, self.rng = question, scene, rng

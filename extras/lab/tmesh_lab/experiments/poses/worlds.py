@@ -8,10 +8,9 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Map, Sightings
-from tmesh.simulation.swarm.sensors import Extra
 from tmesh.support import checks
 from tmesh_robots.simulation.false_worlds import MAP_LIES
-from tmesh_robots.simulation.site import SENSORS, Site, Surveyor, select_placed
+from tmesh_robots.simulation.site import SENSORS, Extra, Site, Surveyor, select_placed
 
 #: The names of the lies. With `none`, the colluders report as honest robots do.
 LIES = ("none", *MAP_LIES)
