@@ -69,7 +69,7 @@ def run_make(trunk, *words):
     return subprocess.run(command, cwd=trunk, env=environment, capture_output=True, text=True)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_make_run_glues_the_teams(trunk):
     done = run_make(trunk, "run")
     assert done.returncode == 0, done.stderr
@@ -90,7 +90,7 @@ def test_the_step_is_exported(trunk):
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(name=["tensor_"])
+@pytest.mark.long_cases(name=["tensor_weigh", "tensor_"])
 @pytest.mark.parametrize("name", ["tensor_partial_trace", "tensor_weigh", "tensor_"])
 def test_the_tensor_benches_pass(trunk, name):
     done = run_make(trunk, "sim", f"ONLY={name}")

@@ -20,8 +20,8 @@ from tmesh_sim.vectors import cases
 #: cocotb.
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi")
 
-#: The benches that `make slow` adds: the tensor engine, its AXI ports and its other units.
-CHECKED = ("tensor_engine", "tensor_ip", "tensor_step", "tensor_purify", "tensor_weigh")
+#: The benches that `make slow` adds: the tensor engine and its other units.
+CHECKED = ("tensor_engine", "tensor_step", "tensor_purify", "tensor_weigh")
 CHECKED += tuple(dict.fromkeys(name for name, *_ in BENCHES if name.startswith("narrow_")))
 
 #: The lanes of the blocks that `tmesh verilog` exports without a parameter.
@@ -50,11 +50,8 @@ def test_the_bench_of_the_wide_engine(tmp_path: Path) -> None:
 
 #: The sizes, formats and beats of the eigensolvers that CI checks.
 SIZED_IN_CI = (
-    ("tensor_jacobi3", 8, 2),
     ("tensor_jacobi3", 24, 1),
-    ("tensor_jacobi5", 20, 1),
     ("tensor_jacobi8", 14, 1),
-    ("parallel_jacobi2", 16, 1),
     ("parallel_jacobi3", 16, 1),
 )
 
@@ -78,7 +75,7 @@ def test_a_form_for_standard_cells_or_with_lanes_passes_its_bench(bench, tmp_pat
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(f=[10, 14, 17, 20])
+@pytest.mark.long_cases(f=[10, 14, 17, 20], block=["kronecker", "mac", "partial-trace"])
 @pytest.mark.parametrize("f", [10, 12, 14, 17, 20, 24])
 @pytest.mark.parametrize("block", ["kronecker", "mac", "partial-trace", "step"])
 def test_a_block_in_another_format_passes_its_bench(block, f, tmp_path: Path) -> None:
