@@ -166,6 +166,7 @@ def _default(field: FieldInfo) -> str:
 PAGES: dict[str, Callable[[], str]] = {
     "settings.md": lambda: "\n".join(describe_settings()) + "\n",
     "../extras/robots/docs/keys.md": lambda: "\n".join(describe_pose_keys()) + "\n",
+    "api.md": runpy.run_path(str(DOCS / "api_page.py"))["render_page"],
     "engine-interface.md": runpy.run_path(str(DOCS / "engine_interface.py"))["render_page"],
     "../README.md": _render_readme,
 }

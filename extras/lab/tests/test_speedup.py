@@ -16,6 +16,7 @@ from tmesh_lab.experiments import (
     call_workloads,
     engine_speed,
     joint_speed,
+    spectrum_latency,
     workloads,
 )
 from tmesh_lab.experiments.board_time import HostTime, record_call, time_call
@@ -68,6 +69,15 @@ def test_the_peers_of_each_call_agree_with_the_float64_device(count, monkeypatch
         call_speed.require_agreement(workload, workload.run(open_float64()))
 
 
+def test_each_driver_of_lapack_is_timed_on_a_spectrum_that_it_has_solved(monkeypatch):
+    times = spectrum_latency.time_drivers(seed=0, matrices=3)
+    assert len(times) == 6
+    assert min(times.values()) > 0
+    monkeypatch.setattr(spectrum_latency, "AGREEMENT", 1e-9)  # beyond float32
+    with pytest.raises(SimulationError, match="cheev has not solved"):
+        spectrum_latency.time_drivers(seed=0, matrices=3)
+
+
 def test_a_peer_that_disagrees_is_not_timed():
     workload = next(call_workloads.list_workloads(1, 0))
     with pytest.raises(SimulationError, match="NumPy and the model disagree on `evolve`"):
@@ -84,6 +94,6 @@ def test_the_command_times_the_tensor_engine_and_draws_its_roofline(tmp_path):
     options = f"--agents=20 --matrices=40 --json={tmp_path}/out.json --picture={tmp_path}/roof.svg"
     assert main(["measure", "speedup", "--part=engine", *options.split()]) == 0
     rows = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))["engine"]
-    # A step takes two cycles of 170 MHz.
-    assert all(row["board"] > row["chip"] > 2 / 0.17 for row in rows.values())
+    # A step takes two cycles of 160 MHz.
+    assert all(row["board"] > row["chip"] > 2 / 0.16 for row in rows.values())
     assert "Gigabit Ethernet" in (tmp_path / "roof.svg").read_text(encoding="utf-8")

@@ -52,8 +52,6 @@ def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypat
 
 def test_a_row_of_payments_has_their_times_and_the_risk_of_capture(tmp_path, monkeypatch):
     monkeypatch.setattr("tmesh_lab.experiments.team_payments.DURATION", 2.0)
-    options = "--agents=16", "--seed=1", f"--picture={tmp_path}/payments.svg"
-    (row,) = measure("payments", tmp_path, *options)
+    (row,) = measure("payments", tmp_path, "--agents=16", "--seed=1")
     assert (row["committed, %"], row["one team is captured in"]) == (100, 300)
     assert 0 < row["median, s"] < row["99th percentile, s"]
-    assert "99th percentile" in (tmp_path / "payments.svg").read_text(encoding="utf-8")

@@ -11,7 +11,7 @@ from tmesh_hw.vendor import Sg13g2
 from tmesh_hw.vendor.sg13g2 import CLOCK_GATE
 
 #: The command that tells Yosys the pins of the SRAMs and of the clock gate.
-READ_MACROS = f"read_verilog -lib {Sg13g2.models}"
+READ_MACROS = f'read_verilog -lib "{Sg13g2.models}"'
 
 
 class SpecialCells(NamedTuple):

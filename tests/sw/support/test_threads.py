@@ -63,7 +63,7 @@ def test_the_caller_runs_all_jobs_if_no_thread_starts():
 
 @pytest.mark.parametrize(("setting", "threads"), [("", 3), ("1", 1), (" 8 ", 8)])
 def test_the_setting_replaces_the_number_of_allowed_cores(monkeypatch, setting, threads):
-    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0, 4, 5}, raising=False)
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 3)
     monkeypatch.setenv("TMESH_THREADS", setting)
     assert count_threads() == threads
 

@@ -9,7 +9,7 @@ import typer
 
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
-_PARTS = ("all", "calls", "engine", "joint")
+_PARTS = ("all", "calls", "engine", "joint", "latency")
 
 
 def speedup(
@@ -43,6 +43,8 @@ def speedup(
         result["engine"] = _measure_engine(agents, matrices, seed, picture)
     if part in ("all", "joint"):
         result["joint"] = _measure_joint(seed)
+    if part in ("all", "latency"):
+        result["latency"] = _measure_latency(seed)
     write_json(json_path, result)
 
 
@@ -109,6 +111,17 @@ def _measure_joint(seed: int) -> dict[str, Any]:
     engines = speed.measure_engines(seed)
     _print_table([*(f"`{name}`, cycles" for name in speed.ENGINES), "error, LSB"], engines)
     return {"solvers": {name: row._asdict() for name, row in solvers.items()}, "engines": engines}
+
+
+def _measure_latency(seed: int) -> dict[str, float]:
+    from tmesh_lab.experiments.blas import call_with_best_blas
+    from tmesh_lab.experiments.spectrum_latency import time_drivers
+
+    times = call_with_best_blas(time_drivers, seed)
+    for title, letter in ("float32", "c"), ("float64", "z"):
+        times[f"LAPACK, {title}"] = min(times[name] for name in times if name[0] == letter)
+    _print_table(["µs for one 8×8 spectrum"], {name: [time] for name, time in times.items()})
+    return times
 
 
 def _print_table(titles: Sequence[str], rows: Mapping[str, Iterable[float]]) -> None:

@@ -40,6 +40,7 @@ def draw_parts(seed: int, path: Path) -> None:
     from matplotlib.collections import LineCollection
     from matplotlib.figure import Figure
 
+    from tmesh.cli.report.symbols import BLUE, GREEN, ORANGE
     from tmesh.support.figures import write
 
     mesh = ColluderMesh("strip", "wall", 3, agents=600).draw_mesh(seed)
@@ -51,6 +52,7 @@ def draw_parts(seed: int, path: Path) -> None:
     lines = mesh.places[mesh.pairs]
     axes.add_collection(LineCollection(list(lines[mesh.is_true]), color="0.85", lw=0.5, zorder=0))
     axes.add_collection(LineCollection(list(lines[~mesh.is_true]), color="red", label="false link"))
+    axes.set_prop_cycle(color=[BLUE, ORANGE, GREEN, "#8e5ea2", "#56b4e9"])  # red marks only lies
     axes.scatter(x, y, s=6, color="0.6", label="small or no part")
     for part in range(parts.max() + 1):
         if (parts == part).sum() >= LARGE_PART:

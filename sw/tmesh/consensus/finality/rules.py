@@ -33,7 +33,7 @@ them apart for ever, by completing each lock in private and revealing it late.
 import dataclasses
 import enum
 from collections.abc import Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, assert_never
 
 from tmesh.consensus.wire.encoding import NUMBERS, number
 from tmesh.support.errors import InvalidInput
@@ -236,6 +236,8 @@ class Rules:
                 if epoch != state.epoch or epoch == LAST_EPOCH:
                     return state, ()
                 state = self._enter(state, epoch + 1, replies)
+            case _:
+                assert_never(message)
         return self._trimmed(self._follow(state, replies)), tuple(replies)
 
     def begin(self) -> tuple[State, tuple[Reply, ...]]:

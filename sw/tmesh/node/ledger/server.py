@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import AsyncGenerator
 from pathlib import Path
-from typing import Any
+from typing import Any, assert_never
 
 from tmesh.node.connection import name_command
 from tmesh.node.ledger import commands, plain
@@ -73,6 +73,8 @@ async def answer_call(ledger: Ledger, call: commands.LedgerCall) -> AsyncGenerat
             async with contextlib.aclosing(_watch(ledger, **arguments)) as replies:
                 async for reply in replies:
                     yield reply
+        case _:
+            assert_never(call)
 
 
 async def _watch(

@@ -9,6 +9,7 @@ import copy
 import dataclasses
 import hashlib
 import itertools
+import os
 import time
 from collections.abc import Callable, Iterable, Mapping, Sized
 from concurrent.futures import BrokenExecutor, Executor, Future
@@ -19,7 +20,6 @@ from tmesh.simulation.campaigns.chunks import Backlog, ChunkReply, Run, as_json,
 from tmesh.simulation.campaigns.code import Measure, identify_code
 from tmesh.simulation.campaigns.processes import (
     MAX_PROCESSES,
-    count_cores,
     defer_interrupt,
     open_processes,
 )
@@ -106,7 +106,7 @@ class Campaign:
         run's parameters and seed. Raises `SimulationError` if a worker process dies, or has loaded
         a different version of the code.
         """
-        cores = count_cores() if workers is None else workers
+        cores = (os.process_cpu_count() or 1) if workers is None else workers
         missing, start = self.missing, time.monotonic()
         count = min(checks.integer("workers", cores, least=1), max(1, len(missing)))
         if executor is None and count > MAX_PROCESSES:

@@ -13,13 +13,6 @@ from multiprocessing.connection import Connection, wait
 MAX_PROCESSES = 1024
 
 
-def count_cores() -> int:
-    """Count the cores that this process may use."""
-    if hasattr(os, "sched_getaffinity"):  # macOS lacks it; a batch system grants cores through it
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
-
-
 @contextlib.contextmanager
 def open_processes(workers: int) -> Iterator[Executor]:
     """Start a pool of worker processes for a `with` block. They stop even if the block fails."""

@@ -138,9 +138,8 @@ def test_too_many_runs_are_refused_before_they_are_listed():
         Campaign(pop_value, [{}], range(10**30))
 
 
-def test_a_machine_without_sched_getaffinity_uses_all_cores(monkeypatch):
-    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
-    monkeypatch.setattr(os, "cpu_count", lambda: 3)
+def test_a_campaign_uses_the_cores_that_its_process_may_use(monkeypatch):
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 3)
     with ThreadPoolExecutor(1) as thread:
         assert (
             Campaign(pop_value, [{"values": [1]}], range(9)).measure(executor=thread).workers == 3

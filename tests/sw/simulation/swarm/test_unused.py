@@ -43,7 +43,7 @@ SCENARIOS = {
     "files": ({"evidence": "beliefs.csv", "edges": "links.csv"}, "majority topology.kind"),
     "no preference": ({"confidence": 0.0, "channel": "lan"}, "majority channel.sigma"),
     "choice": ({"question": {"kind": "choice"}, "byzantine": {"stubborn": 1}}, "question.lie"),
-    "point": ({"question": {"kind": "point"}}, "noise question.tolerance_degrees question.sensor"),
+    "point": ({"question": {"kind": "point"}}, "noise question.tolerance_degrees"),
     "map": (
         {"question": {"kind": "map"}, "byzantine": {"evidence": 1}},
         "question.noise question.lie",
@@ -72,6 +72,13 @@ def test_other_values_of_all_unused_keys_give_the_same_run(values, expected):
     other = vary_scenario(scenario, {key: OTHER_VALUES[key] for key in unused}, [])
     assert find_unused_settings(other).keys() == unused
     assert summarise_run(other) == summarise_run(scenario)
+
+
+@pytest.mark.robots
+def test_a_key_of_another_kind_is_accepted_and_named_as_unused():
+    scenario = SMALL.varied(question={"kind": "point", "sensor": "camera"})
+    assert find_unused_settings(scenario).keys() == {"question.sensor"}
+    assert summarise_run(scenario) == summarise_run(SMALL.varied(question={"kind": "point"}))
 
 
 @pytest.mark.parametrize("name", SHIPPED)

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import NamedTuple, assert_never
 
 import numpy as np
 
@@ -116,3 +116,5 @@ def _list_packets(program: CheckedProgram, agents: int, links: int) -> Iterator[
                 has_levels = True
             case Read():
                 yield from cut_orders(Command.GET_STATES, AXES * agents)
+            case _:
+                assert_never(instruction)

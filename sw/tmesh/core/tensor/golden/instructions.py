@@ -8,7 +8,7 @@ level* is the one in the request.
 
 import dataclasses
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, assert_never
 
 import numpy as np
 
@@ -90,6 +90,8 @@ def run_request(request: LoopRequest, sweep: SweepRunner) -> LoopReply:
                 weighs.append(residuals)
             case Read():
                 reads.append(qubits)
+            case _:
+                assert_never(instruction)
         saturations += int(clipped)
     all_reads = np.array(reads, np.int64).reshape(-1, *qubits.shape)
     all_residuals = np.array(weighs, np.int64).reshape(-1, len(links))

@@ -1,5 +1,7 @@
 """The integer model of the command TILES, which runs `golden.joint` on the state memory."""
 
+from typing import assert_never
+
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
@@ -43,6 +45,8 @@ def run_tiles(states: IntArray, operators: IntArray, run: TileRun) -> tuple[bool
             result = normalise(traces, FRACTION)
             states[run.qubit] = pack_hermitian(result.states[-1, 1])
             return bool(np.any(clipped | saturated | result.saturated)), bool(result.vanished.any())
+        case unknown:
+            assert_never(unknown)
     states[rows] = tiles.swapaxes(-2, -1) if run.kind & TRANSPOSED else tiles
     return bool(saturated.any()), False
 
