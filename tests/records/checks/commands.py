@@ -21,7 +21,11 @@ DROPPED_KEYS = {"csv.rounds", "csv.generations"}
 
 def upgrade(text: str) -> str:
     """Apply the changelog's steps to a release's arguments or scenario."""
-    text = re.sub(r" --arithmetic \d|, (arithmetic|hashed_proposals) = \w+", "", text)
+    text = re.sub(
+        r" (--arithmetic |--set rules.arithmetic=)\d|, (arithmetic|hashed_proposals) = \w+",
+        "",
+        text,
+    )
     return re.sub(r"--config ecpix5(?!-)", "--config ecpix5-tensor", text)
 
 
@@ -50,8 +54,8 @@ def read_columns(path: str, columns: list[str]) -> list[list[str]]:
 def run_to_json(arguments: str) -> Any:
     """Run a command, check its picture if it draws one, and return its JSON."""
     run_tmesh(f"{arguments} --json result.json")
-    if picture := arguments.partition("--picture ")[2]:
-        assert ElementTree.parse(picture.split()[0]).getroot().tag.endswith("svg")
+    if picture := re.search(r"--picture (\S+\.svg)", arguments):
+        assert ElementTree.parse(picture[1]).getroot().tag.endswith("svg")
     return json.loads(Path("result.json").read_bytes())
 
 
