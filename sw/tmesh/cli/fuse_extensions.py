@@ -102,8 +102,9 @@ def add_options[Command: Callable[..., None]](command: Command) -> Command:
 
 
 def build_extensions(values: Mapping[str, Any]) -> list[FuseExtension]:
-    """Build each extension from the `values` of its options."""
-    return [
-        extension(**{field.name: values[field.name] for field in dataclasses.fields(extension)})
-        for extension in EXTENSIONS.values()
-    ]
+    """Build each extension from those of the `values` that belong to its options."""
+    extensions = []
+    for extension in EXTENSIONS.values():
+        names = {field.name for field in dataclasses.fields(extension)}
+        extensions.append(extension(**{name: values[name] for name in names & values.keys()}))
+    return extensions

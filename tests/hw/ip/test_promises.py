@@ -63,7 +63,7 @@ def test_an_engines_files_have_its_limits_and_its_format(name, tmp_path):
 
 @pytest.mark.parametrize(
     ("name", "megahertz"),
-    [("ecpix5-tensor", 170 / 3), ("ecpix5-trail", 60), ("ulx3s-25f-trail", 100)],
+    [("ecpix5-tensor", 160 / 3), ("ecpix5-trail", 60), ("ulx3s-25f-trail", 100)],
 )
 def test_an_engine_asks_for_the_clock_that_all_its_units_have_on_their_board(
     name, megahertz, tmp_path, monkeypatch

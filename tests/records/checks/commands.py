@@ -21,11 +21,8 @@ DROPPED_KEYS = {"csv.rounds", "csv.generations"}
 
 def upgrade(text: str) -> str:
     """Apply the changelog's steps to a release's arguments or scenario."""
-    text = re.sub(
-        r" (--arithmetic |--set rules.arithmetic=)\d|, (arithmetic|hashed_proposals) = \w+",
-        "",
-        text,
-    )
+    text = re.sub(r" (--arithmetic |--set rules\.arithmetic=)\d", "", text)
+    text = re.sub(r", (arithmetic|hashed_proposals) = \w+", "", text)
     return re.sub(r"--config ecpix5(?!-)", "--config ecpix5-tensor", text)
 
 

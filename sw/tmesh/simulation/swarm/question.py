@@ -1,6 +1,5 @@
 """The table `[question]` of a scenario file, which says what the simulated swarm fuses."""
 
-import itertools
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Self
@@ -119,11 +118,13 @@ class Question(Settings):
 
 
 def _choose_type(values: Mapping[str, Any]) -> type[Question]:
-    """Return the class of the kind's questions, or else that of another kind with all these keys.
+    """Return the class of the kind's questions, or that of another kind if it knows more keys.
 
     So a campaign can vary the kind, and a key of another kind gets a warning.
     """
     kind = values.get("kind")
     own = TRIALS[kind].question_type if isinstance(kind, str) and kind in TRIALS else Question
-    types = itertools.chain([own], (trial.question_type for trial in TRIALS.values()))
-    return next((each for each in types if values.keys() <= each.model_fields.keys()), own)
+    if values.keys() <= own.model_fields.keys():
+        return own
+    types = own, *(trial.question_type for trial in TRIALS.values())
+    return min(types, key=lambda each: len(values.keys() - each.model_fields.keys()))

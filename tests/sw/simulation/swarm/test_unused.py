@@ -79,6 +79,8 @@ def test_a_key_of_another_kind_is_accepted_and_named_as_unused():
     scenario = SMALL.varied(question={"kind": "point", "sensor": "camera"})
     assert find_unused_settings(scenario).keys() == {"question.sensor"}
     assert summarise_run(scenario) == summarise_run(SMALL.varied(question={"kind": "point"}))
+    with pytest.raises(ValueError, match=r"^question: nois: Extra inputs"):
+        SMALL.varied(question={"kind": "point", "sensor": "camera", "nois": 1})
 
 
 @pytest.mark.parametrize("name", SHIPPED)
