@@ -51,6 +51,10 @@ TABLES = {
 #: These keys are only hashed into a swarm's id, so no page offers them.
 WITHOUT_EFFECT = {(SectionRules, name) for name in FIXED_RULES}
 
+#: The commands that time the software in the README's table.
+_ENGINE = "tmesh measure speedup --part engine --picture docs/roofline.svg"
+_LATENCY = "tmesh measure speedup --part latency"
+
 _README_TABLE = re.compile(r"^\| design \| target \| result \|\n(?:\|.*\n)+", re.MULTILINE)
 
 
@@ -103,29 +107,43 @@ def _describe_campaign() -> Iterator[str]:
 def describe_results() -> Iterator[str]:
     """Yield the rows of the README's table."""
     yield "| design | target | result |\n|---|---|---|"
-    board = {row["board"]: row for row in _read_json("boards.json")}["ecpix5-tensor"]
-    clocks, mhz = CONFIGS["ecpix5-tensor"].tensor_interval, board["mhz"]
-    rate = f"a step starts every {1e3 * clocks / mhz:.3g} ns"
-    yield f"| the large engine | FPGA ECP5 85F at {mhz:g} MHz | {rate} |"
+    yield from _describe_steps()
     solvers = {
-        "8×8 eigenproblem with vectors": (read_routed("ecp5")["parallel-jacobi n=8"], STEPS[8]),
-        "the same without multipliers": (read_routed()["tensor-jacobi n=8"], ()),
+        "8×8 eigensolver": (read_routed("ecp5")["parallel-jacobi n=8"], STEPS[8]),
+        "another, without multipliers": (read_routed()["tensor-jacobi n=8"], ()),
     }
     for design, (row, steps) in solvers.items():
         cycles = count_port_cycles(JacobiForm(8, 16, True), 1, steps=max(steps, default=None))
-        size = f"{row['lut']:,} LUTs" + (f" and {row['dsp']} multipliers" if row["dsp"] else "")
-        latency = f"latency of at most {cycles.latency / row['mhz']:.1f} µs"
-        yield f"| {design} | ECP5 at {row['mhz']} MHz, {size} | {latency} |"
+        size = f"{row['lut']:,} LUTs" + (f", {row['dsp']} multipliers" if row["dsp"] else "")
+        latency = f"one spectrum in at most {cycles.latency / row['mhz']:.1f} µs"
+        yield f"| {design} | ECP5 85F, {row['mhz']} MHz, {size} | {latency} |"
+    _, microseconds = _find_row(_LATENCY, "LAPACK, float32").values()
+    yield f"| LAPACK, float32 | {_name_processor(_LATENCY)} | one spectrum in {microseconds} µs |"
+
+
+def _describe_steps() -> Iterator[str]:
+    boards = {row["board"]: row for row in _read_json("boards.json")}
+    times = _find_row(_ENGINE, "a step on separate pairs")
+    engines = {
+        "ulx3s-25f-tensor": ("small engine", "25F", ", without its serial line"),
+        "ecpix5-tensor": ("large engine", "85F", f"; {times['board, ns']} with Ethernet and host"),
+    }
+    for name, (design, size, link) in engines.items():
+        mhz, luts = CONFIGS[name].clock_hz / 1e6, boards[name]["lut"]
+        rate = f"a step every {1e3 * CONFIGS[name].tensor_interval / mhz:.3g} ns{link}"
+        yield f"| {design} | ECP5 {size}, {mhz:g} MHz, {luts:,} LUTs | {rate} |"
+    cells = _find_row("tmesh measure asic sg13g2-tensor", "`sg13g2-tensor`")
+    target = f"IHP's open 130 nm process, {list(cells.values())[2]} mm² of cells, plus SRAM"
+    yield f"| [chip](docs/chip.md) | {target} | the small engine as a netlist; no layout yet |"
     die = _find_row("tmesh measure asic --routed --margins", "`tensor-step interval=16`")
-    process = f"{die['die, mm²']} mm² die in IHP's open 130 nm process"
     slow = int(die["MHz, slow"])
-    rate = f"a step every {16e3 / slow:.0f} ns, at the slow corner's {slow} MHz"
-    yield f"| ASIC layout of a serial step | {process} | {rate} |"
-    engine = "tmesh measure speedup --part engine --picture docs/roofline.svg"
-    tuned = _find_row(engine, "a step on separate pairs")["C, ns"]
-    processor = _read_json("tables.json")[engine]["processor"]
-    design = "tuned float32 C, for comparison"
-    yield f"| {design} | one core of an {processor} | a step every {tuned} ns |"
+    target = f"that process, {die['die, mm²']} mm², slow corner's {slow} MHz"
+    yield f"| [layout of one step](docs/asic.md) | {target} | a step every {16e3 / slow:.0f} ns |"
+    yield f"| tuned C, float32 | {_name_processor(_ENGINE)} | a step every {times['C, ns']} ns |"
+
+
+def _name_processor(command: str) -> str:
+    return f"one core, {_read_json('tables.json')[command]['processor']}"
 
 
 def _find_row(command: str, label: str) -> dict[str, str]:

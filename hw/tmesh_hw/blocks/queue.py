@@ -29,6 +29,9 @@ class Queue(wiring.Component):
     depth: entries of the memory; the queue holds one fewer.
     in_luts: whether to forbid a block RAM, which synthesis picks if a register follows `o`. A
        vendor without LUT memory ignores it.
+    guarded: whether `i.ready` and `o.valid` gate the transfers. Without that, the user must never
+       overfill the queue or read an empty one. If it then reads neither flag, synthesis drops the
+       counter `level`, whose carry chain would otherwise follow a late `o.ready`.
 
     Members
     -------
@@ -38,8 +41,10 @@ class Queue(wiring.Component):
 
     latency = interval = 1
 
-    def __init__(self, shape: ShapeLike, *, depth: int = 16, in_luts: bool = False) -> None:
-        self._in_luts = in_luts
+    def __init__(
+        self, shape: ShapeLike, *, depth: int = 16, in_luts: bool = False, guarded: bool = True
+    ) -> None:
+        self._in_luts, self._is_guarded = in_luts, guarded
         self.depth = check_choice("depth", depth, DEPTHS)
         super().__init__(
             {
@@ -53,6 +58,8 @@ class Queue(wiring.Component):
         m = Module()
         i, o = Value.cast(self.i.payload), Value.cast(self.o.payload)
         enters, leaves = (s.valid & s.ready for s in (self.i, self.o))
+        if not self._is_guarded:
+            enters, leaves = self.i.valid, self.o.ready
         level = self.level
         # `room` is a cycle late, so one more payload may still enter. During reset, payloads are
         # accepted and dropped.

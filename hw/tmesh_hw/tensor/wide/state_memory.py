@@ -80,7 +80,8 @@ class StateMemory(wiring.Component):
 
     def _write_states(self, m: Module, memory: WideMemory) -> None:
         layout = self.steps.payload.shape()
-        m.submodules.owed = owed = Queue(layout, depth=self._in_flight, in_luts=True)
+        # Each step brings one result, which comes from far away and too late for a counter.
+        m.submodules.owed = owed = Queue(layout, depth=self._in_flight, in_luts=True, guarded=False)
         returns = delay_pulse(m, self.results.valid, 3)
         m.d.comb += [
             owed.i.payload.eq(add_delays(m, self.steps.payload, 1, reset_less=True)[-1]),
