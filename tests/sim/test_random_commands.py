@@ -99,12 +99,13 @@ def connect(device):
         yield stack.enter_context(contextlib.closing(connection))
 
 
-@pytest.mark.long_cases(count=[100_000])
+@pytest.mark.long_cases(count=[5_000, 100_000])
 @pytest.mark.parametrize(
     ("device", "count"),
-    [("verilator", 1_000), ("verilator", 100_000), ("board", 100_000), ("netlist", 100_000)],
+    [("verilator", 1_000), ("verilator", 100_000), ("board", 100_000), ("netlist", 5_000)],
 )
 def test_random_commands_get_the_replies_of_the_golden_model(device, count):
+    """The netlist gets fewer, since 100,000 take it an hour."""
     with connect(device) as connection:
         for sent, expected in zip(*map(split_bursts, draw_exchange(count)), strict=True):
             words, last = sent[:, :-1].astype(np.uint32), sent[:, -1].astype(bool)
