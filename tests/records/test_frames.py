@@ -19,7 +19,7 @@ from tests.records.checks.frames import (
     to_rotations,
 )
 from tests.records.checks.gluings import check_parts
-from tests.records.checks.meshes import read_meshes
+from tests.records.checks.meshes import pin_value, read_meshes
 from tests.records.checks.records import GROWTH, hash_values
 from tests.records.releases import V6, V7, V8, V9, V10, each, inside
 
@@ -183,8 +183,10 @@ def test_frames_of_wide_meshes_keep_their_bits(record, name, copy):
 
 def pin_fusion(mesh):
     fused = tmesh.fuse(mesh.list_evidence())
-    findings = hash_values(sorted(fused.pruned), sorted(fused.withheld.items()), fused.backed)
-    return [fused.verdict.digest.hex()[:16], findings]
+    # That release also called the frames backed that only lack a check.
+    was_backed = fused.backed or (fused.verdict.unchecked and not fused.ambiguous)
+    findings = hash_values(sorted(fused.pruned), sorted(fused.withheld.items()), was_backed)
+    return [pin_value(fused.verdict), findings]
 
 
 def pin_arrays(mesh, option=None):

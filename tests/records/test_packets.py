@@ -7,7 +7,7 @@ import pytest
 
 import tmesh
 from tests.records.checks.core import SMALL_ENGINE, check_call, to_words
-from tests.records.checks.meshes import read_meshes
+from tests.records.checks.meshes import pin_value, read_meshes
 from tests.records.checks.records import hash_values
 from tests.records.checks.votes import check_vote
 from tests.records.releases import V7, V8, V10, V11, each
@@ -20,7 +20,7 @@ from tmesh.core.devices.verilator import VerilatorConnection
 from tmesh.core.isa import packets
 from tmesh.core.tensor.commands import split_argument
 from tmesh.core.tensor.golden import instructions
-from tmesh.fusion import Value, collapse, encode_evidence
+from tmesh.fusion import collapse, encode_evidence
 
 ENGINES = SMALL_ENGINE, "ecpix5-tensor"
 PACKETS = V11.read("packets")
@@ -101,10 +101,7 @@ def test_a_nodes_collapse_and_released_requests_keep_their_bits(device_name):
             mesh = read_meshes()[name]
             reports = {i: encode_evidence(own, i) for i, own in enumerate(mesh.list_evidence())}
             fused = collapse(reports, mesh.agents, (mesh.agents - 1) // 3, device)
-            value = fused.verdict
-            if value.unchecked:  # that release had no such flag, and called the frames backed
-                value = Value.decode(b"\5\1" + value.encoded[2:-1])
-            assert value.digest.hex()[:16] == PINS[name]["fuse 5"][0]
+            assert pin_value(fused.verdict) == PINS[name]["fuse 5"][0]
         for request in REQUESTS.values():
             check_request(device, request)
 

@@ -9,6 +9,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tests.records.checks.frames import to_rotations
 from tests.records.releases import V10
+from tmesh.fusion import Value
 
 
 @dataclasses.dataclass
@@ -41,3 +42,10 @@ def read_meshes():
         meshes[name] = Mesh(agents, hundredths / 100, bool(one_sided), rows, rotations)
         start += count
     return meshes
+
+
+def pin_value(value):
+    """Return a value's pin. That release had no flag `unchecked`, and called such frames backed."""
+    if value.unchecked:
+        value = Value.decode(b"\5\1" + value.encoded[2:-1])
+    return value.digest.hex()[:16]
