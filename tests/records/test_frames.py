@@ -119,17 +119,17 @@ def test_a_table_of_links_keeps_its_keys_and_its_frames(arguments):
     assert result["backed"]
 
 
-def check_found(name, found, released):
+def check_parts_and_links(name, result, released):
     liars = read_mesh(name, "liars") if name == "wall" else []
-    check_parts(found.parts, found.local_frames, read_mesh(name, "truth"), liars, released)
-    assert found.backed == released["backed"]
-    assert (found.granted == (found.parts == 0)).all()
-    assert found.frames[found.granted].approx_equal(found.local_frames[found.granted]).all()
+    check_parts(result.parts, result.local_frames, read_mesh(name, "truth"), liars, released)
+    assert result.backed == released["backed"]
+    assert (result.granted == (result.parts == 0)).all()
+    assert result.frames[result.granted].approx_equal(result.local_frames[result.granted]).all()
     false = read_mesh(name, "false")
-    assert found.kept[~false].sum() >= MIN_SHARE * released["true kept"]
-    assert (~found.kept[false]).sum() >= MIN_SHARE * released["false pruned"]
+    assert result.kept[~false].sum() >= MIN_SHARE * released["true kept"]
+    assert (~result.kept[false]).sum() >= MIN_SHARE * released["false pruned"]
     for field in released.keys() & {"parts", "reasons"}:  # only small meshes have them
-        assert getattr(found, field).tolist() == released[field]
+        assert getattr(result, field).tolist() == released[field]
 
 
 @pytest.mark.parametrize("call", V9["find_frames"])
@@ -140,8 +140,8 @@ def test_arrays_of_links_keep_their_parts_flags_and_reasons(call):
     for word in words:
         option, _, number = word.partition("=")
         options[option] = int(number) if number else read_mesh(name, option)
-    found = tmesh.find_frames(read_mesh(name, "pairs"), read_mesh(name, "links"), **options)
-    check_found(name, found, V9["find_frames"][call])
+    result = tmesh.find_frames(read_mesh(name, "pairs"), read_mesh(name, "links"), **options)
+    check_parts_and_links(name, result, V9["find_frames"][call])
 
 
 @pytest.mark.parametrize("arguments", V9["tmesh fuse"])
@@ -196,16 +196,16 @@ def pin_arrays(mesh, option=None):
         "resilience": 1,
         "trusted": np.arange(len(mesh.rows)) == 0,
     }
-    found = tmesh.find_frames(
+    result = tmesh.find_frames(
         mesh.rows[:, :2],
         mesh.rotations,
         tolerance_degrees=mesh.tolerance,
         **({option: values[option]} if option else {}),
     )
-    frames = [each.as_quat(scalar_first=True) for each in (found.frames, found.local_frames)]
+    frames = [each.as_quat(scalar_first=True) for each in (result.frames, result.local_frames)]
     rounded = np.rint(np.vstack(frames) * 2**20).astype(int)
     return [
-        hash_values(found.parts, found.kept, found.reasons, found.ambiguous, found.settled),
+        hash_values(result.parts, result.kept, result.reasons, result.ambiguous, result.settled),
         hash_values([max(row.tolist(), (-row).tolist()) for row in rounded]),
     ]
 

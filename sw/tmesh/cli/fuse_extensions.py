@@ -31,7 +31,7 @@ class FuseJob(NamedTuple):
         """Whether `fuse_parts` replaces a swarm's fusion."""
         return self.resilience is not None or self.options.trust_odometry
 
-    def check_kind(self, kind: str | None) -> None:
+    def check_frame_options(self, kind: str | None) -> None:
         """Raise `InvalidInput` if an option for frames meets another kind."""
         if self.finds_parts and kind not in (None, "frames"):
             option = "--trust-odometry" if self.resilience is None else "--resilience"

@@ -40,7 +40,7 @@ def fuse_files(job: FuseJob, own: "PoseOptions", refusal: InvalidInput | None) -
         return fusion.run(own.list_idle(fusion.kind))
     from tmesh_robots.cli.fuse_trails import Job, fuse_trails  # it loads RELAX
 
-    job.check_kind("trail")
+    job.check_frame_options("trail")
     check_picture(own.picture, [], is_log)
     trail_job = Job(
         files=inputs,

@@ -2,13 +2,15 @@
 
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Literal, Self, get_args
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, model_validator
 
 from tmesh.simulation.network.channel import Seconds
 from tmesh.simulation.swarm.question import Question, Share
 from tmesh.support import checks
+from tmesh_robots.simulation.missions import MISSIONS
+from tmesh_robots.simulation.motions import MOTIONS
 from tmesh_robots.simulation.site import SENSOR_NOISE, Extra
 
 if TYPE_CHECKING:
@@ -17,6 +19,9 @@ if TYPE_CHECKING:
 SensorName = Annotated[
     str, AfterValidator(partial(checks.choice, "it", options=list(SENSOR_NOISE)))
 ]
+
+#: The entries of `measures` that each kind accepts.
+_MEASURES = {"map": get_args(Extra), "trail": ("height", "position")}
 
 
 class PoseQuestion(Question):
@@ -44,6 +49,16 @@ class PoseQuestion(Question):
     sighted agents."""
     wrong_identities: Share = 0.0
     """For `map`: the share of honest sightings that name the wrong agent or landmark."""
+
+    @model_validator(mode="after")
+    def _check_choices(self) -> Self:
+        for extra in self.measures if self.kind in _MEASURES else ():
+            checks.choice(f"measures: an entry for a {self.kind}", extra, _MEASURES[self.kind])
+        if self.kind == "trail":
+            checks.choice("motion: it", self.motion, list(MOTIONS))
+            if self.mission is not None:
+                checks.choice("mission: it", self.mission, list(MISSIONS))
+        return self
 
     @property
     def has_motion(self) -> bool:

@@ -4,7 +4,7 @@ import dataclasses
 import math
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, ClassVar, get_args
+from typing import Any
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform
@@ -14,9 +14,7 @@ from tmesh.formats import EvidenceTable, ReadOptions
 from tmesh.fusion import Sightings, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
-from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.trials import Trial
-from tmesh.support import checks
 from tmesh_robots.poses.logs.files import read_trails
 from tmesh_robots.poses.trails.frontend.trail import Trail, take_snapshot
 from tmesh_robots.simulation.false_ranges import TRAIL_LIES, falsify
@@ -27,26 +25,17 @@ from tmesh_robots.simulation.least_squares import fit_least_squares
 from tmesh_robots.simulation.levels import compare_levels, score_levels
 from tmesh_robots.simulation.logbook import Logbook
 from tmesh_robots.simulation.mishaps import cut_radio, reboot
-from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS, MISSIONS, find_keyframe
-from tmesh_robots.simulation.motions import MOTIONS
+from tmesh_robots.simulation.missions import FIRST_KEYFRAME, FREE_SECONDS, find_keyframe
 from tmesh_robots.simulation.plain_ranges import fit_plainly
 from tmesh_robots.simulation.pose_question import PoseQuestion
 from tmesh_robots.simulation.scores import OFF_METRES, measure_misses
-from tmesh_robots.simulation.site import SENSORS, Extra, Site, Surveyor, get_point, select_placed
+from tmesh_robots.simulation.site import SENSORS, Site, Surveyor, get_point, select_placed
 
 
 class _PoseTrial(Trial):
     unit = "m"
     question_type = PoseQuestion
     question: PoseQuestion
-    #: The entries of the question's `measures` that the kind accepts.
-    measures: ClassVar[tuple[str, ...]]
-
-    @classmethod
-    def check_question(cls, question: Question) -> None:
-        assert isinstance(question, PoseQuestion)
-        for extra in question.measures:
-            checks.choice(f"measures: an entry for a {question.kind}", extra, cls.measures)
 
     def score_value(self, value: Value) -> dict[str, Any]:
         honest = self.scene.honest
@@ -60,7 +49,6 @@ class MapTrial(_PoseTrial):
     """
 
     lies = MAP_LIES
-    measures = get_args(Extra)
 
     #: A map is wrong if it places an honest agent farther than this from the truth.
     TOLERANCE_METRES = 2.0
@@ -121,15 +109,6 @@ class TrailTrial(_PoseTrial):
     """
 
     lies = TRAIL_LIES
-    measures = "height", "position"
-
-    @classmethod
-    def check_question(cls, question: Question) -> None:
-        super().check_question(question)
-        assert isinstance(question, PoseQuestion)
-        checks.choice("motion: it", question.motion, list(MOTIONS))
-        if question.mission is not None:
-            checks.choice("mission: it", question.mission, list(MISSIONS))
 
     @classmethod
     def fit_baseline(

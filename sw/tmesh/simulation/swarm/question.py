@@ -77,12 +77,6 @@ class Question(Settings):
             return super().__new__(_choose_type(values) if cls is Question else cls)
 
     @model_validator(mode="after")
-    def _check_for_kind(self) -> Self:
-        if self.kind in TRIALS:
-            TRIALS[self.kind].check_question(self)
-        return self
-
-    @model_validator(mode="after")
     def _check_file(self) -> Self:
         for key in ("where", "rename", "columns", "ignore", "titles", "angles"):
             if getattr(self, key) and not self.file:

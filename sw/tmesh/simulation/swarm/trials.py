@@ -92,11 +92,6 @@ class Trial(abc.ABC):
         self.measured: list[Any] = list(self.table.evidence)
 
     @classmethod
-    def check_question(cls, question: Question) -> None:
-        """Raise `InvalidInput` for a setting that this kind does not have."""
-        return None
-
-    @classmethod
     def fit_baseline(cls, truth: Any, evidence: Mapping[int, Any]) -> dict[int | str, FloatArray]:
         """Return the positions that plain least squares finds, if this kind has such a baseline."""
         return {}

@@ -53,3 +53,10 @@ def test_a_new_genesis_states_the_present_methods():
     stated = rules.f, rules.arithmetic, rules.hashed_proposals, rules.ledger, rules.window
     assert stated == (16, 5, True, 2, 3)
     assert SectionRules.draft().ledger is False
+
+
+@pytest.mark.parametrize("rule", [{"f": 16}, {"arithmetic": 5}, {"hashed_proposals": True}])
+def test_a_new_genesis_takes_no_fixed_rule(rule):
+    (name,) = rule
+    with pytest.raises(InvalidInput, match=rf"\A{name}: this rule is no choice"):
+        SectionRules.draft(window=3, **rule)
