@@ -96,8 +96,7 @@ def _describe_campaign() -> Iterator[str]:
     yield from _fields(Study)
     yield "\nA line of its results has the varied values, `seed`, and these columns:\n"
     yield from (f"- `{name}`: {text}." for name, text in METRICS.items())
-    yield "\nWith a question, `followed` means that every answer with a truth is right. Each"
-    yield "question adds these columns, and those of `[question.then]` begin with `then.`:\n"
+    yield "\nEach question adds these columns, and those of `[question.then]` begin with `then.`:\n"
     yield from (f"- `{name}`: {text}." for name, text in QUESTION_METRICS.items())
     yield "\nA transaction also adds these:\n"
     yield from (f"- `{name}`: {text}." for name, text in TRANSACTION_METRICS.items())

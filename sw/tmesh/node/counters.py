@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 @dataclasses.dataclass
 class DecisionCounters:
-    """The fields are entries of the node's status. They outlast a change of members."""
+    """The fields are entries of the node's status. They last as long as its `Node` object."""
 
     #: The certificates that callers have waited for, and the sum of those waits.
     decided: int = 0

@@ -74,7 +74,7 @@ class FileError(TMeshError, OSError):
 
 
 class NotSupported(TMeshError, RuntimeError):
-    """A core lacks the unit or the room for a call, or the installation lacks a package."""
+    """A core, a node or the installation lacks what a call needs, such as a unit or a package."""
 
 
 class ToleranceExceeded(NotSupported):
@@ -95,7 +95,7 @@ class WrongBits(EngineError):
 
 
 class LinkError(TMeshError, ConnectionError):
-    """The board is unreachable or answers wrongly. Open the core again to reset it."""
+    """A board or a node is unreachable or answers wrongly. Open a core again to reset it."""
 
 
 class TakenOver(LinkError):

@@ -91,7 +91,7 @@ class GilbertElliott(Channel):
     name: ClassVar[str] = "gilbert-elliott"
 
     delay: Literal["fixed", "uniform", "lognormal"] = "lognormal"
-    """Distribution of the delay beyond `minimum`."""
+    """Distribution of the delay beyond `minimum`: `fixed`, `uniform` or `lognormal`."""
     spread: Seconds = 0.001
     """Mean of the delay beyond `minimum`, in seconds."""
     sigma: Annotated[float, Field(ge=0, le=3, allow_inf_nan=False)] = 0.5

@@ -24,8 +24,9 @@ class Topology(Settings):
     """The mesh: the pairs of agents that hear each other."""
 
     kind: Literal["complete", "geometric", "ring", "torus", "grid", "edges"] = "geometric"
-    """Pattern of the links. A `geometric` mesh connects near agents at random places. A `torus` or
-    `grid` is as square as the number of agents allows. `edges` come from a file."""
+    """`complete`, `ring` or another pattern. A `geometric` mesh connects near agents at random
+    places. A `torus` or `grid` is as square as the number of agents allows. `edges` come from a
+    file."""
     radius: Annotated[float, Field(gt=0, allow_inf_nan=False)] = 0.3
     """Greatest distance at which two agents of a geometric mesh hear each other. The agents lie in
     a square with side 1."""
