@@ -134,7 +134,7 @@ def test_a_table_is_fused(trunk):
     assert "\n3.0,4.0," in (trunk / "fused.csv").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_tests_of_make_test_are_collected(trunk):
     done = run_python(trunk, "-m", "pytest", "-m", "essential", "--collect-only", "-q")
     assert done.returncode == 0, done.stdout[-2000:]

@@ -9,7 +9,7 @@ import pytest
 EXAMPLE = Path(__file__).parents[2] / "examples" / "core/add_a_pipeline_stage.py"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_added_stage_passes_its_bench_and_is_exported(tmp_path):
     """The example gets a process, since it adds to the table of benches."""
     done = subprocess.run([sys.executable, EXAMPLE], cwd=tmp_path, capture_output=True, text=True)

@@ -10,7 +10,7 @@ EXPORTS[V8] = V8["blocks"] | V8["engines"]
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(record=[V10, V11, V12], name=["jacobi", "kria"])
+@pytest.mark.long_cases(record=[V10, V11, V12], name=["jacobi", "kria", "engine", "step", "mac"])
 @each("name", EXPORTS)
 def test_an_export_keeps_its_interface_and_passes_its_released_bench(record, name, copy):
     check_interface_and_bench(name, EXPORTS[record][name])

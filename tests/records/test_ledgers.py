@@ -227,6 +227,7 @@ def list_rows(wallet):
     return wallet["history"] if isinstance(wallet["history"], list) else [wallet["history"]]
 
 
+@pytest.mark.long_cases(home=WALLETS[V13][1:])
 @pytest.mark.slow_cases(home=[*WALLETS[V13][1:], *WALLETS[V14]])
 @each("home", WALLETS)
 def test_a_node_alone_has_its_wallet_and_resumes_at_each_cursor(record, home, copy, ask):

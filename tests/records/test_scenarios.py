@@ -80,7 +80,7 @@ def test_the_gossip_gives_its_released_results(arguments):
     assert result["answers"][0]["worst_error"] <= released["most degrees"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("arguments", V7["runs"])
 @inside(V7)
 def test_the_gossip_keeps_its_keys_and_is_backed(arguments):

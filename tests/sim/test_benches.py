@@ -43,7 +43,7 @@ def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_bench_of_the_wide_engine(tmp_path: Path) -> None:
     assert "no bit differs" in run("tensor_engine", 16, 8, tmp_path, transactions=40, seed=24)
 

@@ -115,7 +115,7 @@ def test_a_format_that_a_block_cannot_have_is_refused_in_one_line(name, value, t
 
 @needs_icarus
 @pytest.mark.slow
-@pytest.mark.long_cases(name=BLOCKS[:2], f=[10, 17])
+@pytest.mark.long_cases(name=BLOCKS[:2], f=[10, 12, 17])
 @pytest.mark.parametrize("f", [10, 12, 17, 24])
 @pytest.mark.parametrize("name", BLOCKS)
 def test_a_format_passes_the_linters_and_its_own_testbench(name, f, tmp_path):

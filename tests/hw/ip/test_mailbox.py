@@ -282,7 +282,7 @@ __attribute__((section(".start"))) void start(void) {
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_soft_core_gets_the_golden_bits_within_3000_cycles_a_step(soft_core):
     folder, commands, printed = soft_core
     qubits = np.array([[2, 0, 0, 0], [1, 1, 1, 0], [1, 1, 0, -1]]) << 15

@@ -30,7 +30,7 @@ needs_icarus = pytest.mark.skipif(not shutil.which("iverilog"), reason="iverilog
 
 @needs_icarus
 @pytest.mark.slow
-@pytest.mark.long_cases(name=["tensor-jacobi"])
+@pytest.mark.long_cases(name=["tensor-jacobi", "tensor-step"])
 @pytest.mark.parametrize("name", TENSOR_BLOCKS)
 def test_a_block_passes_the_linters_and_its_own_testbench(name, tmp_path):
     assert main(["verilog", name, "--name=mine", f"--folder={tmp_path}"]) == 0
@@ -255,7 +255,7 @@ def test_the_worked_packet_of_the_manual_stores_its_qubit():
     assert EngineModel(config, 0).execute(sent).ravel().tolist() == [0x70000, 0, 0, 0, 0, 0]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_c_example_gossips_on_the_verilated_export(tmp_path):
     shutil.copytree(ROOT / "examples/core/verilog", tmp_path, dirs_exist_ok=True)
     commands = re.findall(r"^ \*     (.*)", (tmp_path / "sweep.c").read_text("utf-8"), re.M)

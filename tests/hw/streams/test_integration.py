@@ -111,6 +111,7 @@ def test_amaranth_converts_a_block_without_an_unfit_name(name):
 
 
 @pytest.mark.slow
+@pytest.mark.long_cases(name=["gossip", "registration", "relax"])
 @pytest.mark.parametrize("name", REQUIRED)
 def test_a_further_block_has_fit_names_too(name):
     block = catalogue.block(spell_block(name, REQUIRED[name]))
@@ -124,7 +125,7 @@ def test_a_solver_demands_lut_memory_only_of_a_family_that_has_it():
         assert ('"distributed"' in text) == has_lut_memory
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_yosys_maps_the_memories_of_a_solver_that_is_exported_for_an_ice40(tmp_path):
     options = "--vendor=ice40", "--name=mine", f"--folder={tmp_path}"
     assert main(["verilog", "tensor-jacobi n=2 f=8 vectors=false", *options]) == 0

@@ -53,7 +53,7 @@ def find_medoid(quaternions: np.ndarray) -> np.ndarray:
     return quaternions[measure_degrees(quaternions, quaternions).sum(axis=1).argmin()]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("graph", "certified_cost", "tolerance"),
     [

@@ -224,7 +224,7 @@ def test_the_hypergraph_tells_and_draws_its_levels_and_certifies_true_frames(tmp
         assert re.search(r"200 agents with [\d,]+ links form \d\d hyperedges", text)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["map", "trail"])
 def test_the_scenario_also_answers_a_question_on_poses(run_gossip, kind):
     _, result = run_gossip("byzantine={}", f'question={{kind="{kind}"}}')

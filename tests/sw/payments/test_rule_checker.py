@@ -20,11 +20,13 @@ SAFE = [Case(4, 1), Case(4, 2), Case(5, 1), Case(5, 2, ("threshold 2f + 1",))]
 FAULTY = {case.faults: case for case, complaint in CASES.items() if complaint}
 
 
+@pytest.mark.long_cases(case=SAFE[2:])
 @pytest.mark.parametrize("case", SAFE, ids=Case.describe)
 def test_no_reachable_block_mints_steals_or_commits_two_rivals(case):
     assert search_case(case._replace(agenda_size=SHORT_AGENDA)) > SETS_OF_COMMITS
 
 
+@pytest.mark.long_cases(case=[case for case in FAULTY.values() if case.members > 4])
 @pytest.mark.parametrize("case", FAULTY.values(), ids=Case.describe)
 def test_the_search_finds_a_planted_fault(case):
     with pytest.raises(Violation, match=CASES[case]):

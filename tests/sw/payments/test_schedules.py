@@ -117,7 +117,10 @@ def test_adversarial_schedules_keep_every_promise():
     assert features <= counts.keys()
 
 
-@pytest.mark.long_cases(bug=["Two routes: no receipt is served"])
+BUGS_IN_CI = "Validity: no balance", "Claims: all rivals commit", "Vouching: too few vouchers"
+
+
+@pytest.mark.long_cases(bug=[bug for bug in BUGS if bug not in BUGS_IN_CI])
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_oracle_catches_a_planted_bug(bug):
     plant_bug, complaint = BUGS[bug]

@@ -64,7 +64,7 @@ def test_a_small_mesh_gets_the_compiled_bits_without_loading_numba():
     run_python(FRAMES)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_filled_cache_has_the_kernels_of_all_matrix_calls(tmp_path):
     fill = "from tmesh.core.devices.precompile import *; compile_matrix_kernels()"
     run_python(fill, NUMBA_CACHE_DIR=str(tmp_path))

@@ -122,8 +122,7 @@ def test_a_short_mission_gets_the_certificates_of_the_model(soc, name, monkeypat
     assert certificates == expected
 
 
-@pytest.mark.slow
-@pytest.mark.long_cases(config=[CONFIGS["zynq7020-trail"]])
+@pytest.mark.long
 @pytest.mark.parametrize("config", [SMALL, CONFIGS["zynq7020-trail"]], ids=["small", "zynq7020"])
 def test_check_board_passes_every_command(soc, name, capsys):
     assert main(["check", "board", name]) == 0

@@ -110,7 +110,7 @@ def test_the_memory_does_not_grow_with_the_pairs():
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(witnesses=[43, 300])
+@pytest.mark.long_cases(transactions=[270], witnesses=[43, 300])
 @pytest.mark.parametrize(
     ("config", "transactions", "witnesses"),
     [

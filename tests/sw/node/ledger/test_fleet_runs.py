@@ -26,6 +26,7 @@ def drop_slots_before_the_commit(monkeypatch):
     monkeypatch.setattr(LedgerFile, "is_synced", True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("trouble", "plant"),
     [(restore_nodes, ignore_the_journals_counts), (lose_power, drop_slots_before_the_commit)],

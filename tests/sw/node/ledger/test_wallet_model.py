@@ -80,7 +80,7 @@ def leave_coins_in_other_teams(monkeypatch):
     monkeypatch.setattr(Wallet, "_build_merges", merge_in_own_teams)
 
 
-@pytest.mark.long_cases(plant=[take_any_arguments_for_the_same])
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rule", "plant", "first_seed"),
     [

@@ -58,7 +58,7 @@ def core() -> Iterator[tmesh.TensorEngine]:
         yield device
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
     core: tmesh.TensorEngine, expected: SectionResult
 ) -> None:

@@ -64,19 +64,21 @@ def test_all_agents_glue_the_true_frames(channel):
     check_frames(tmesh.run(vary(channel=channel, seconds=300)))
 
 
+FAULTS_IN_CI = [
+    {"byzantine": {"equivocate": [0], "hide-lock": [8], "deceive-one": [16]}},
+    {"kills": 12},
+    {"teams__captured": 1, "teams__capture": "fork"},
+]
+FURTHER_FAULTS = [
+    *({"byzantine": {kind: [0, 12]}} for kind in ("mute", "black-hole", "garbage", "late")),
+    {"rules": {"aggregate": True}, "stand_in": True},
+    {"teams__captured": 1},
+]
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "changes",
-    [
-        *({"byzantine": {kind: [0, 12]}} for kind in ("mute", "black-hole", "garbage", "late")),
-        {"byzantine": {"equivocate": [0], "hide-lock": [8], "deceive-one": [16]}},
-        {"kills": 12},
-        {"rules": {"aggregate": True}, "stand_in": True},
-        {"teams__captured": 1, "teams__capture": "fork"},
-        {"teams__captured": 1},
-    ],
-    ids=str,
-)
+@pytest.mark.long_cases(changes=FURTHER_FAULTS)
+@pytest.mark.parametrize("changes", FAULTS_IN_CI + FURTHER_FAULTS, ids=str)
 def test_faults_leave_the_others_one_digest_and_true_frames(changes):
     result = tmesh.run(vary(**changes))
     check_frames(result)
