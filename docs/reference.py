@@ -120,7 +120,7 @@ def describe_results() -> Iterator[str]:
         latency = f"one spectrum in at most {cycles.latency / row['mhz']:.1f} µs"
         yield f"| {design} | ECP5 85F, {row['mhz']} MHz, {size} | {latency} |"
     _, microseconds = _find_row(_LATENCY, "LAPACK, float32").values()
-    yield f"| LAPACK, float32 | {_name_processor(_LATENCY)} | one spectrum in {microseconds} µs |"
+    yield f"| 8×8 LAPACK, float32 | {_name_processor(_LATENCY)} | one spectrum in {microseconds} µs |"
 
 
 def _describe_steps() -> Iterator[str]:
@@ -141,14 +141,14 @@ def _describe_steps() -> Iterator[str]:
         yield f"| {design} | ECP5 {size}, {mhz:g} MHz, {luts:,} LUTs | {rate} |"
     um2 = _find_row(_CHIP, "area of the die, µm²")["value"]
     mm2, step = int(um2.replace(",", "")) / 1e6, _find_cells(_CHIP, "the chip")
-    target = f"IHP's open 130 nm process, {mm2:.2f} mm², 100 MHz"
+    target = f"IHP's open 130 nm process, {mm2:.2f} mm² die, slow corner's 100 MHz"
     result = f"a step of {step[3]} nJ every {step[2]} ns{serial['sg13g2-tensor']}"
-    yield f"| [chip](docs/chip.md), only globally routed | {target} | {result} |"
+    yield f"| [chip](docs/chip.md), globally routed | {target} | {result} |"
     die = _find_row("tmesh measure asic --routed --margins", "`tensor-step interval=16`")
     slow = int(die["MHz, slow"])
     target = f"that process, {die['die, mm²']} mm², slow corner's {slow} MHz"
     yield f"| [macro of one step](docs/asic.md) | {target} | a step every {16e3 / slow:.0f} ns |"
-    yield f"| tuned C, float32 | {_name_processor(_ENGINE)} | a step every {times['C, ns']} ns |"
+    yield f"| vectorised C, float32 | {_name_processor(_ENGINE)} | a step every {times['C, ns']} ns |"
 
 
 def _name_processor(command: str) -> str:
