@@ -120,7 +120,8 @@ def describe_results() -> Iterator[str]:
         latency = f"one spectrum in at most {cycles.latency / row['mhz']:.1f} µs"
         yield f"| {design} | ECP5 85F, {row['mhz']} MHz, {size} | {latency} |"
     _, microseconds = _find_row(_LATENCY, "LAPACK, float32").values()
-    yield f"| 8×8 LAPACK, float32 | {_name_processor(_LATENCY)} | one spectrum in {microseconds} µs |"
+    latency = f"one spectrum in {microseconds} µs"
+    yield f"| 8×8 LAPACK, float32 | {_name_processor(_LATENCY)} | {latency} |"
 
 
 def _describe_steps() -> Iterator[str]:
@@ -148,7 +149,8 @@ def _describe_steps() -> Iterator[str]:
     slow = int(die["MHz, slow"])
     target = f"that process, {die['die, mm²']} mm², slow corner's {slow} MHz"
     yield f"| [macro of one step](docs/asic.md) | {target} | a step every {16e3 / slow:.0f} ns |"
-    yield f"| vectorised C, float32 | {_name_processor(_ENGINE)} | a step every {times['C, ns']} ns |"
+    rate = f"a step every {times['C, ns']} ns"
+    yield f"| vectorised C, float32 | {_name_processor(_ENGINE)} | {rate} |"
 
 
 def _name_processor(command: str) -> str:
