@@ -142,9 +142,9 @@ def _describe_steps() -> Iterator[str]:
         yield f"| {design} | ECP5 {size}, {mhz:g} MHz, {luts:,} LUTs | {rate} |"
     um2 = _find_row(_CHIP, "area of the die, µm²")["value"]
     mm2, step = int(um2.replace(",", "")) / 1e6, _find_cells(_CHIP, "the chip")
-    target = f"IHP's open 130 nm process, {mm2:.2f} mm² die, slow corner's 100 MHz"
+    target = f"IHP's open 130 nm process, {mm2:.2f} mm² die, typical corner's 100 MHz"
     result = f"a step of {step[3]} nJ every {step[2]} ns{serial['sg13g2-tensor']}"
-    yield f"| [chip](docs/chip.md), globally routed | {target} | {result} |"
+    yield f"| [chip](docs/chip.md), estimated wires | {target} | {result} |"
     die = _find_row("tmesh measure asic --routed --margins", "`tensor-step interval=16`")
     slow = int(die["MHz, slow"])
     target = f"that process, {die['die, mm²']} mm², slow corner's {slow} MHz"
