@@ -20,8 +20,8 @@ from tmesh_sim.toolchain import (
     verilator_environment,
 )
 
-#: Make variables for the fastest build: no optimisation, and one file. A bench simulates for only a
-#: second, so compiling dominates.
+#: Make variables for the fastest build: no optimisation, and one file. Most benches simulate for
+#: only a second, so compiling dominates.
 QUICK = "OPT_FAST=-O0 OPT_SLOW=-O0 VM_PARALLEL_BUILDS=0"
 
 #: The line of a bench's log that tells why it failed.
@@ -32,6 +32,12 @@ def quick() -> str:
     """Return the variables for Verilator's makefile that minimise a bench's compile time."""
     headers = f"USER_CPPFLAGS=-include{precompile_headers('-O0')}"
     return " ".join([QUICK, headers, *runtime_variables(runtime(vpi=True))])
+
+
+def optimised() -> str:
+    """Return the variables for a bench of a million cycles, whose run outlasts its build."""
+    options = "OPT_FAST=-O1 OPT_SLOW=-O0 VM_PARALLEL_BUILDS=1"
+    return " ".join([options, *runtime_variables(runtime(vpi=True))])
 
 
 def built(
