@@ -25,7 +25,6 @@ def test_the_whole_board_fuses_amid_other_traffic(board, tmp_path):
     runner.simulate(text, bench, tmp_path, variables, ethernet_top.PORTS, runner.quick())
 
 
-@pytest.mark.long_cases(board=["ecpix5-map", "ecpix5-trail", "ulx3s-25f-trail"])
 @pytest.mark.parametrize("board", [*BOARDS, "ulx3s-25f-trail"])
 def test_the_evidence_of_the_long_tests_gives_a_value(board):
     with tmesh.open_core("model", board) as device:
