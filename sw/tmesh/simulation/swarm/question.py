@@ -48,7 +48,7 @@ class Question(Settings):
     """For `frames`: record the states during the gossip. `tmesh run` then tells and draws the
     stages of the protocol."""
     file: str | None = None
-    """File with the evidence of all agents, as `tmesh fuse` reads it. A transaction has none."""
+    """File with the evidence of all agents, as `tmesh fuse` reads it. Not for transactions."""
     where: dict[str, str | int | float] = Field(default={})
     """Filter for the file: read only the rows with these values in these columns, such as
     `{ location = 698 }`."""
